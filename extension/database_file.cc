@@ -35,12 +35,14 @@ constexpr Nanos kWakeAgain = std::chrono::milliseconds(20);
 // Runs a statement. SQLite then locks the database, which turns it to WAL mode, and opens the WAL,
 // which maps region 0. If the database is busy, the open succeeds all the same, as without Tanist:
 // the application sets its busy timeout only after the open.
-Status open_wal(sqlite3* db, const DatabaseFile& file) {
+Status open_wal(sqlite3* db, DatabaseFile& file) {
     const int rc = sqlite3_exec(db, "PRAGMA main.schema_version", nullptr, nullptr, nullptr);
     Status opened = ok_status();
-    if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY) {
+    if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY)
         opened = invalid(file.opened_as + " cannot be replicated: " + sqlite3_errmsg(db));
-    }
+    // The program has not read yet, so it may still overwrite the file. No page must stay cached.
+    sqlite3_db_release_memory(db);
+    file.gate.check_next_read();
     // sqlite3_open() returns the code of the last statement, so the last one must succeed.
     sqlite3_exec(db, "", nullptr, nullptr, nullptr);
     return opened;

@@ -101,6 +101,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
             return SQLITE_READONLY_DBMOVED;
+        if (!exclusive && checks_read_ && was_emptied(file, real)) return SQLITE_READONLY_DBMOVED;
         if (!exclusive) drain_.forget_commit();
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
@@ -205,7 +206,7 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
         log_line(file, file.why_replaced());
         return SQLITE_READONLY_DBMOVED;
     }
-    if (has_lost_wal(file)) return SQLITE_READONLY_DBMOVED;
+    if (was_emptied(file, real) || has_lost_wal(file)) return SQLITE_READONLY_DBMOVED;
     if (file.daemon_of_open.is_open()) file.ensure_engine();
     if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
     if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;

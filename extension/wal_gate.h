@@ -61,12 +61,15 @@ class WalGate {
     bool has_lost_index(DatabaseFile& file);
     // The same for a write, with few system calls. In a group the answer may be a second old.
     bool has_lost_wal(DatabaseFile& file);
+    // Writes check whether the file was emptied. After this call, the next read does, too.
+    void check_next_read() { checks_read_ = true; }
     // True inside a read transaction that began before the last commit.
     bool reads_old_snapshot() const;
     volatile void* region() const { return region0_; }
 
   private:
     bool has_own_index(DatabaseFile& file) const;
+    bool was_emptied(DatabaseFile& file, sqlite3_file* real);
     bool has_outdated_schema(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
@@ -98,6 +101,7 @@ class WalGate {
     std::shared_ptr<uint64_t> index_inode_;
     uint64_t wal_inode_ = 0;          // not in a group
     int64_t index_check_due_ns_ = 0;  // coarse clock
+    int64_t size_checked_ns_ = 0;     // coarse clock
     uint32_t snapshot_ = 0;           // iChange when a read slot was last shared
     uint32_t shared_ = 0;             // slots held, one bit each
     uint32_t exclusive_ = 0;
@@ -112,6 +116,8 @@ class WalGate {
     int64_t waits_for_mark_ns_ = 0;
     int64_t wal_is_long_since_ns_ = 0;  // boot clock; since when the WAL is too long, or 0
     bool overrun_noted_ = false;
+    bool checks_read_ = false;
+    bool was_emptied_ = false;
     // SQLite has rolled a visible commit back, and the snapshot lasts (host/connection.h). No
     // interrupt ends it if a plain file has failed, or another connection shares the cache.
     bool has_stale_size_ = false;

@@ -1,5 +1,6 @@
 // The gate's checks whether a connection still has the database's file, schema and WAL.
 #include <cstdio>
+#include <utility>
 
 #include "extension/database_file.h"
 #include "extension/wal_gate.h"
@@ -72,6 +73,26 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
         return false;
     file.last_error =
         "the schema of " + file.opened_as + " went back by a restore or a failover; open it again";
+    log_line(file, file.last_error);
+    return true;
+}
+
+// SQLite deletes the WAL of an empty file at the next open, so no commit may go there. The answer
+// lasts, because another connection may begin a new database in the file.
+bool WalGate::was_emptied(DatabaseFile& file, sqlite3_file* real) {
+    // An fstat() takes 2 us, so commits that do not wait check once in a tick of the coarse clock.
+    if (!checks_read_ && !file.settings.commit.rule.waits()) {
+        const int64_t now_ns = coarse_now_ns();
+        if (std::exchange(size_checked_ns_, now_ns) == now_ns) return false;
+    }
+    sqlite3_int64 bytes = 0;
+    if (!was_emptied_ && region0_ != nullptr)
+        was_emptied_ = real->pMethods->xFileSize(real, &bytes) == SQLITE_OK && bytes == 0;
+    checks_read_ = was_emptied_;
+    if (!was_emptied_) return false;
+    file.last_error = file.opened_as +
+                      " was emptied while it was open; close all its connections, and open it "
+                      "again to begin a new database";
     log_line(file, file.last_error);
     return true;
 }
