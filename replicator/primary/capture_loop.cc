@@ -370,7 +370,10 @@ bool CaptureLoop::poll() {
         if (progress->commits > 0 || progress->found_gap) {
             adapt_poll_interval(progress->commits);
         }
-        if (progress->found_gap) {
+        // sqlite3_rsync restores a file by a commit, with all bytes of page 1.
+        const bool got_mark = progress->found_mark && !options_.layout.is_group() &&
+                              static_cast<Role>(control_->role.load()) == Role::primary;
+        if (progress->found_gap || got_mark) {
             if (Status fitted = fit_mark_to_role(api_, options_.layout, control_); !fitted) {
                 note(NoteLevel::warning, "the read-only mark may be wrong; see: tanist doctor",
                      {{"reason", fitted.error().message}});

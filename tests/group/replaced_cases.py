@@ -175,3 +175,15 @@ def an_older_node_file_does_not_end_the_fence_of_a_stopped_daemon(lab):
     create(A), set_up(lab), shutil.copy(NODE, 'older'), lab.must('fence', A), lab.stop('a'), shutil.copy('older', NODE), start(lab, 'a')
     assert lab.must('status', A)['role'] == 'fenced' and why_not_opened(lab, A)
     lab.must('unfence', A), lab.kill('a'), start(lab, 'a'), insert(lab.waiting(A), 1)
+
+
+@case
+def a_read_only_mark_that_a_commit_brings_to_a_primary_is_removed(lab):
+    """sqlite3_rsync commits one through sqlite_dbpage, which few builds have. So this edits the frame."""
+    db = open_beside_other_file(lab)
+    lab.nodes['a'].send_signal(signal.SIGSTOP), os.waitpid(lab.nodes['a'].pid, os.WUNTRACED)
+    db.executescript("PRAGMA tanist_ack='async'; PRAGMA user_version=1")
+    with open(A + '-wal', 'r+b') as wal:
+        wal.seek(wal.read().rindex(b'SQLite format 3') + 18), wal.write(b'\3')
+    assert is_read_only(A)
+    lab.nodes['a'].send_signal(signal.SIGCONT), eventually(lambda: not is_read_only(A))

@@ -219,6 +219,7 @@ Status Capturer::State::load_ahead(uint32_t first, uint32_t last, uint32_t page_
 void Capturer::State::captured_commit(const WalPoint& wal, Lsn lsn) {
     known = {wal, log.last()->page_bytes, true};
     unreported.commits += 1;
+    unreported.found_mark |= pages_have_mark;
     control->commits_captured.fetch_add(1, std::memory_order_relaxed);
     control.set_commit_lsn({wal.change, wal.salt1, wal.salt2, wal.frame}, lsn);
 }
@@ -227,6 +228,7 @@ void Capturer::State::captured_commit(const WalPoint& wal, Lsn lsn) {
 Status Capturer::State::write_pages(uint32_t page_bytes,
                                     const std::function<Status(ByteView)>& sink) {
     numbers.clear();
+    pages_have_mark = false;
     ByteWriter out(numbers);
     for (const FrameOfPage& page : pages) {
         out.u32(page.pgno);
@@ -247,6 +249,8 @@ Status Capturer::State::write_pages(uint32_t page_bytes,
             }
             TANIST_TRY(frames.load(frame, last - frame + 1, page_bytes));
         }
+        if (pages[i].pgno == 1)
+            pages_have_mark = frames.image(frame)[kWriteVersionAt] > kWalModeVersion;
         TANIST_TRY(sink(frames.image(frame)));
     }
     return ok_status();

@@ -221,6 +221,7 @@ struct Capturer::State {
     std::optional<WalExtent> file_checked_at;  // by the last check_file()
     int64_t file_checked_ns = 0;               // the same, by the file system's clock
     FileChange file_change = FileChange::none;
+    bool pages_have_mark = false;  // of the last write_pages(): page 1 is marked read-only
     bool change_is_synced = true;
     WalExtent restored_at;
     // The note of the clean stop, as long as nothing was written since.

@@ -64,7 +64,8 @@ inline constexpr const char* kRestoredInUse =
 struct CaptureProgress {
     uint64_t commits = 0;  // appended by this call
     uint64_t bytes = 0;
-    bool found_gap = false;  // a gap was found: a GAP record was appended
+    bool found_gap = false;   // a gap was found: a GAP record was appended
+    bool found_mark = false;  // one of the commits has the read-only mark
 };
 
 class Capturer {
