@@ -130,6 +130,9 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     if (!options.create && !path_exists(path)) {
         return Error{Errc::not_found, "there is no database at " + path};
     }
+    // This open would fail anyway, but SQLite would delete the WAL and its commits first.
+    if (!options.switch_to_wal && is_missing_or_empty(path) && !is_missing_or_empty(path + "-wal"))
+        return invalid(path + " was emptied while its WAL was in use; end its programs");
     std::unique_ptr<SqliteHandle> handle(new SqliteHandle);
     handle->api_ = &api;
     handle->path_ = path;

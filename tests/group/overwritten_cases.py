@@ -51,6 +51,15 @@ def a_stock_commit_after_the_file_was_emptied_stays(lab):
 
 
 @case
+def the_engine_does_not_delete_the_wal_of_an_emptied_file(lab):
+    create(A, 1), set_up(lab)
+    with stock(A) as db:
+        db.execute('VACUUM'), lab.must('verify', A), subprocess.run(['truncate', '-s0', A], check=True)
+        eventually(lambda: insert(db, 2) or 'mark may be wrong' in open('a.log').read())  # it has tried an open
+        assert os.path.exists(A + '-wal')
+
+
+@case
 def a_file_that_is_copied_in_before_the_first_statement_keeps_its_tables(lab):
     create(A, 1), shutil.copy(A, 'other'), run('other', 'CREATE TABLE u(v)'), lab.cluster()
     db = lab.connect(A)
