@@ -43,6 +43,7 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
             TANIST_TRY(history.sibling(origin->parent).list(HistoryFolder::Extent::recent));
         if (const ArchivedFile* tip = parent.tip()) origin->parent_end = tip->last.position;
     }
+    if (origin->first_database.empty()) origin->first_database = origin->database;
     origin->database = db;
     return history.write_origin(*origin);
 }

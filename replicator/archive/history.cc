@@ -175,6 +175,7 @@ Result<Origin> HistoryFolder::read_origin() const {
     in.into(origin.parent.bytes);
     origin.database = in.text(kPathBytesMax);
     if (in.left() > 0) origin.parent_end = {Epoch(in.u64()), Lsn(in.u64())};
+    if (in.left() > 0) origin.first_database = in.text(kPathBytesMax);
     if (!has_content || !in.ok()) return corrupt(where(kOriginName) + " is damaged");
     // Earlier versions could write a history as its own parent.
     if (origin.parent == group_) return Origin{origin.began, origin.database, {}};
@@ -188,6 +189,7 @@ Status HistoryFolder::write_origin(const Origin& origin) const {
     out.fields(int64_t{Nanos(origin.began.time_since_epoch()).count()}, origin.parent);
     out.text(origin.database);
     out.fields(origin.parent_end.epoch.value, origin.parent_end.lsn.value);
+    if (!origin.first_database.empty()) out.text(origin.first_database);
     PartBuilder part(kBaseLevel);
     TANIST_TRY(part.add(content));
     return HistoryFolder(*store_, archive_, group_, {}).write_part(kOriginName, part);

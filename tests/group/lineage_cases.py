@@ -81,3 +81,12 @@ def lineage_names_later_records_of_an_earlier_epoch(lab):
     assert not remarks(lab)
     start(lab, 'a'), insert(lab.connect('a/x.db'), 2)
     eventually(lambda: any(restored(lab, *remark.split()[-2:]) == [1, 2] for remark in remarks(lab)))
+
+
+@case
+def lineage_fills_its_first_path_after_a_switchover_to_another(lab):
+    set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), fill(lab, 'a/x.db')
+    start(lab, 'b'), lab.add('a/x.db', 'b'), start(lab, 'a'), shows('b/x.db', 1), lab.must('switchover', 'a/x.db', '--to', 'b')
+    commit(lab, 'b', 2), lose(lab, 'a'), lose(lab, 'b')
+    assert not remarks(lab)
+    fill(lab, 'a/x.db'), shows('a/x.db', 1, 2)

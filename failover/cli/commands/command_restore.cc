@@ -231,7 +231,7 @@ Exit run_restore(const Options& options) {
     for (const HistorySpan& parent : archive.histories) {
         const std::string& path = parent.origin.database;
         if (parent.history.group() != span->origin.parent || path.empty() ||
-            path == span->origin.database)
+            span->origin.names(path) || span->origin.names(parent.origin.first_database))
             continue;
         plan->remarks.push_back(
             "That database began as a copy of " + path +
