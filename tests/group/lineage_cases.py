@@ -90,3 +90,9 @@ def lineage_fills_its_first_path_after_a_switchover_to_another(lab):
     commit(lab, 'b', 2), lose(lab, 'a'), lose(lab, 'b')
     assert not remarks(lab)
     fill(lab, 'a/x.db'), shows('a/x.db', 1, 2)
+
+
+@case
+def a_dry_run_fails_as_its_restore_does_if_the_last_log_file_is_empty(lab):
+    set_up(lab), commit(lab, 'a', 1, 2), lab.stop('a'), os.truncate(max(glob.glob('archive/*/log/*')), 0)
+    assert 'error' in lab.tanist('restore', 'archive', 'out') and 'error' in lab.tanist('restore', 'archive', '--dry-run')

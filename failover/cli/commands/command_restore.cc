@@ -161,6 +161,12 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
     }
     if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    // A restore takes an earlier base for a damaged one, but no earlier state.
+    if (const Result<RestorePlan> wanted = plan_restore(history, catalog, target)) {
+        for (const ArchivedFile& log : wanted->logs) {
+            if (catalog.emptied.contains(log.id)) TANIST_TRY(history.read_part(log.name()));
+        }
+    }
     Result<RestorePlan> plan = plan_restore(history, catalog.complete(), target);
     if (plan) TANIST_TRY(history.read_part(plan->base.name()));  // checks the key
     return plan;
