@@ -577,9 +577,9 @@ Status activate(sqlite3* db, DatabaseFile& file) {
     if (file.not_restored) {
         return Error{Errc::refused,
                      file.layout.db +
-                         " is missing, and TANIST_ARCHIVE holds a database of another path; if "
-                         "that is the right one, use `tanist restore`, else open this one with "
-                         "archive=off or an archive of its own"};
+                         " is missing, and TANIST_ARCHIVE holds a database of another path, or of "
+                         "an unknown one; if that is the right one, use `tanist restore`, else "
+                         "open this one with archive=off or an archive of its own"};
     }
     if (!file.writable || file.active) return ok_status();
     // The engine of a group restarts no WAL, so SQLite must cut one that has outgrown its bound.
