@@ -103,3 +103,9 @@ def no_voters_are_founded_during_a_pause(lab):
     create('a/x.db'), lab.cluster('abc'), lab.stop('a'), lab.stop('c'), lab.start('a', *AUTOMATIC)
     lab.must('pause', 'a'), lab.start('c'), eventually(lambda: 'are paused' in lab.problems('a'))
     lab.must('resume', 'a'), lab.leader()
+
+
+@case
+def a_fenced_group_hands_over(lab):
+    elect(lab, 'abc', 'async'), run('a/x.db', 'INSERT INTO t VALUES(1)'), lab.must('fence', 'a')
+    lab.must('switchover', 'a', '--to', 'b'), insert(lab.connect('b/x.db'), 2), shows('a/x.db', 1, 2)

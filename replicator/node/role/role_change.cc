@@ -336,7 +336,10 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
 Status RoleChange::drain(Nanos patience) {
     if (!role_.engine()) return refused("this node is no primary");
     const Instant give_up = boot_now() + patience;
-    TANIST_TRY(role_.engine()->drain_files(patience));
+    // A complete fence has packed the files, and has made the pack read-only.
+    const bool is_packed =
+        role_.file().role == Role::fenced && !role_.file().behind && !mark_pending_;
+    if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
     TANIST_TRY(role_.engine()->sync_log());
