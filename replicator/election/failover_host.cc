@@ -103,6 +103,12 @@ void FailoverHost::stop(bool for_good) {
     epoch_guard_.wake_ = nullptr;
 }
 
+void FailoverHost::admit(Writers writers) {
+    std::lock_guard lock(epoch_guard_.mutex_);
+    admitted_ = writers;
+    if (gate_.state == failover::GateState::open) show_gate(boot_now());
+}
+
 failover::NodeView FailoverHost::view() const {
     std::lock_guard lock(epoch_guard_.mutex_);
     return node_->view();
@@ -306,8 +312,9 @@ void FailoverHost::show_gate(Instant now) {
     using failover::GateState;
     if (gate_.state == GateState::open) {
         hopeful_until_ = Instant{0};
-        block.lease_deadline_ns.store(gate_.until.ns, std::memory_order_release);
-        block.writers_wait.store(0, std::memory_order_release);
+        block.lease_deadline_ns.store(admitted_ == Writers::none ? kLeaseOver : gate_.until.ns,
+                                      std::memory_order_release);
+        block.writers_wait.store(admitted_ == Writers::all ? 0 : 1, std::memory_order_release);
         return;
     }
     const bool wait = gate_.state == GateState::waiting || now < hopeful_until_;

@@ -54,6 +54,10 @@ class FailoverHost {
     ~FailoverHost() { stop(false); }
     // `for_good`: a leader closes its gate. Otherwise another host continues from here.
     void stop(bool for_good);
+    // Limits the write transactions that an open gate lets pass. Lease and shipping go on. With
+    // manual failover it has no effect.
+    enum class Writers { all, running, none };
+    void admit(Writers writers);
 
     // Any thread.
     void post(failover::Event event) { inbox_.put(std::move(event)); }
@@ -111,10 +115,11 @@ class FailoverHost {
     std::deque<failover::Event> deferred_;    // events that wait while a role changes
     bool ticked_ = true;                      // false: the Tick waits for the role change, too
     failover::Gate gate_;
-    Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
-    Instant asks_until_{0};     // until then, this node waits for the other voters' lists
-    bool stands_ = true;        // as the node knows it
-    Instant led_ = boot_now();  // when a primary was last known to take writes
+    Writers admitted_ = Writers::all;  // guarded by the EpochGuard's mutex
+    Instant hopeful_until_{0};         // until then, writers wait although the gate is closed
+    Instant asks_until_{0};            // until then, this node waits for the other voters' lists
+    bool stands_ = true;               // as the node knows it
+    Instant led_ = boot_now();         // when a primary was last known to take writes
     RateLimit ignored_candidacies_{1min};  // their log lines
     const Instant began_ = boot_now();
     Instant published_{0};

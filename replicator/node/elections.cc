@@ -360,15 +360,19 @@ void Elections::watch_application() {
     }
 }
 
+Status Elections::ship_commits(Instant give_up) {
+    for (;; pause_for(10ms)) {
+        Status shipped = role_.engine()->await_replicas(give_up - boot_now());
+        // A group reports a file as busy while it recovers a large WAL that a program has left.
+        if (shipped || shipped.error().code != Errc::busy || boot_now() >= give_up) return shipped;
+    }
+}
+
 // The release begins an election, which discards what has not been shipped.
 void Elections::release_without_application() {
     const failover::NodeView view = host_->view();
     if (view.leader != failover::LeaderPhase::open || view.policy.paused) return;
-    const Instant give_up = boot_now() + kShipPatience;
-    Status shipped = role_.engine()->await_replicas(kShipPatience);
-    // A group reports a file as busy while it recovers a large WAL that the application has left.
-    for (; !shipped && shipped.error().code == Errc::busy && boot_now() < give_up; pause_for(10ms))
-        shipped = role_.engine()->await_replicas(give_up - boot_now());
+    const Status shipped = ship_commits(boot_now() + kShipPatience);
     if (!site_.control.nobody_present()) return;
     if (!shipped) {
         note(NoteLevel::warning, "the application is gone, and the replicas may lack its commits",

@@ -47,7 +47,8 @@ class Elections {
     // Changes the list of voters, restarts the host, and checks the application, if due. `busy`: an
     // operator's command waits for the voters, so their list must stay.
     void maintain(bool busy);
-    bool watches_application() const;  // maintain() is due again in a moment
+    bool watches_application() const;      // maintain() is due again in a moment
+    Status ship_commits(Instant give_up);  // see Engine::await_replicas(). Requires: an engine
 
     FailoverHost* host() const { return host_.get(); }  // null: this node does not vote just now
     Instant host_started() const { return host_started_; }

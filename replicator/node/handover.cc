@@ -11,6 +11,7 @@ constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
 constexpr Nanos kStopAwaitsElection = 2s;
 constexpr Nanos kStopAwaitsArchive = 2s;
+constexpr Nanos kStopAwaitsLastCommit = 500ms;
 constexpr Nanos kSuccessorPoll = 15ms;
 
 // A failure shows the plan, and when to try again.
@@ -52,6 +53,7 @@ void Handover::carry_out(node_order::Command& command) {
 // A pause means that the operator wants this node to lead again after its restart.
 void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
+    if (!failed_drains_) failed_drains_ = 0;
     if (!elections_.manual()) {
         if (host == nullptr || host->view().policy.paused) return order.done(false);
         if (host->view().leader != failover::LeaderPhase::open)
@@ -70,6 +72,12 @@ void Handover::carry_out(node_order::Leave& order) {
     // The successor may be stopping, too. Writers go on meanwhile.
     if (role_.engine() && !std::exchange(has_awaited_archive_, true))
         role_.engine()->await_archive(kStopAwaitsArchive);
+    if (role_.engine() && failed_drains_ > 0) {
+        if (const Status shipped = elections_.ship_commits(order.give_up); !shipped) {
+            note(NoteLevel::warning, "no replica took over", {{"reason", shipped.error().message}});
+            return order.done(false);
+        }
+    }
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const Json& said) {
@@ -82,6 +90,25 @@ void Handover::carry_out(node_order::Leave& order) {
             done(is_tried_again);
         }};
     carry_out(command);
+}
+
+// The end of the lease begins an election, which discards what has not been shipped.
+void Handover::ship_last_commits(Instant give_up) {
+    FailoverHost* host = elections_.host();
+    if (host == nullptr || host->view().policy.paused) {
+        // No election follows from this stop. The engine's stop reports a failure.
+        return static_cast<void>(role_.engine()->await_replicas(give_up - boot_now()));
+    }
+    host->admit(FailoverHost::Writers::running);
+    if (pending_) change_.resume();  // a group packs nothing after an unfinished drain
+    static_cast<void>(elections_.ship_commits(give_up + -kStopAwaitsLastCommit));
+    // A transaction that was running may have committed meanwhile.
+    host->admit(FailoverHost::Writers::none);
+    const Status shipped = elections_.ship_commits(give_up);
+    if (shipped) return;
+    note(NoteLevel::warning,
+         "the replicas may lack commits; if one is elected, the next start saves them as diverged",
+         {{"reason", shipped.error().message}});
 }
 
 Status Handover::execute(PendingCommand& begun) {
@@ -433,8 +460,12 @@ void Handover::on(failover::action::Drain&) {
 }
 
 void Handover::on(failover::action::Resume&) {
+    // A drain is too short for a backlog. So a stop ships that, and then tries once more.
+    const bool is_tried_again = failed_drains_ && ++*failed_drains_ == 1;
+    if (is_tried_again) elections_.host()->admit(FailoverHost::Writers::running);
     change_.resume();
     if (!pending_) return;
+    if (is_tried_again) pending_->result["wait_seconds"] = 0;
     const std::string& why = pending_->undrained;
     finish(Error{Errc::unreachable,
                  why.empty()

@@ -29,6 +29,8 @@ class Handover {
     void carry_out(failover::Action& order);
     bool is_busy() const { return pending_.has_value(); }  // a command waits for the voters
     void maintain();  // answers that command when it is done or has timed out
+    // For the stop of a voter. Requires: an engine runs, and the node thread has ended.
+    void ship_last_commits(Instant give_up);
 
   private:
     using Kind = OperatorCommand::Kind;
@@ -103,7 +105,8 @@ class Handover {
     std::string failed_change_;  // the problem until this node leads, or hears a primary
     Instant change_failed_at_{0};
     bool has_awaited_archive_ = false;
-    Epoch opened_;  // the epoch in which the gate was last opened
+    std::optional<int> failed_drains_;  // since the stop began; nothing: it has not
+    Epoch opened_;                      // the epoch in which the gate was last opened
     // Stops advancing while this node is a primary with a closed gate.
     Instant lease_seen_ = boot_now();
 };

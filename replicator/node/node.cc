@@ -241,7 +241,7 @@ void Node::hand_over(Nanos patience) {
     for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
         const auto given = std::make_shared<std::promise<bool>>();
         std::future<bool> again = given->get_future();
-        orders_.put(node_order::Leave{[given](bool soon) { given->set_value(soon); }});
+        orders_.put(node_order::Leave{[given](bool soon) { given->set_value(soon); }, give_up});
         if (again.wait_for(give_up - boot_now()) != std::future_status::ready || !again.get())
             return;
         pause_for(kPollEvery);
@@ -254,12 +254,11 @@ void Node::stop(Nanos patience) {
     orders_.close();
     if (thread_.joinable()) thread_.join();
     commands_.stop();
-    // The end of the lease begins an election, which discards what has not been shipped. The
-    // engine's stop reports a failure. A service that takes over ships the rest itself.
+    // A service that takes over ships the rest itself.
     const Instant began = boot_now();
     const bool makes_way = options_.stands_in && line_.service_waits(layout_.ship_lock());
     if (patience > Nanos(0) && epoch_guard_.votes() && role_.engine() && !makes_way)
-        static_cast<void>(role_.engine()->await_replicas(patience * 3 / 4));
+        handover_.ship_last_commits(began + patience * 3 / 4);
     elections_.stop(true);
     role_.stop(std::max(patience - (boot_now() - began), patience / 4));
     hooks_.stop();

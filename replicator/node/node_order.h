@@ -21,6 +21,7 @@ struct Command {
 // The daemon is asked to end. If this node is the primary, a replica takes over first, if one can.
 struct Leave {
     std::function<void(bool again)> done;  // called once; `again`: a replica can take over soon
+    Instant give_up;
 };
 }  // namespace node_order
 

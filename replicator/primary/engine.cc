@@ -447,7 +447,7 @@ void Engine::stop(Nanos patience) {
     const auto time_left = [&] { return std::max(give_up - boot_now(), Nanos(0)); };
     if (state_->packer && patience > Nanos(0)) {
         if (const Status packed = state_->packer->flush(time_left() / 2); !packed)
-            note(NoteLevel::warning, "some commits are replicated only after the next start",
+            note(NoteLevel::warning, "some commits are replicated only if this node leads next",
                  {{"reason", packed.error().message}});
     }
     state_->packer.reset();

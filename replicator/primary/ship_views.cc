@@ -122,7 +122,8 @@ void ShipLoop::warn_of_replicas_behind() const {
         const ReplicaProgressView view = peer->progress->view();
         const Lsn has = std::max({view.reached(), view.durable, acks.point[peer->slot].durable});
         if (has >= end && view.state != PeerState::syncing) continue;
-        note(NoteLevel::warning, "a replica may lack commits until this primary starts again",
+        note(NoteLevel::warning,
+             "a replica may lack commits, and gets them if this node leads next",
              {{"name", peer->member.name}, {"state", to_string(view.state)}});
     }
 }
