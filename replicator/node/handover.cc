@@ -416,6 +416,11 @@ void Handover::on(failover::action::StepDown& order) {
     const NodeFile& node = role_.file();
     if (node.role == Role::fenced && node.superseded_by.value == 0 && !node.behind)
         return change_.resume();
+    // The same if a group's files have commits that the pack lacks: a replica would revert them.
+    const Nanos patience = elections_.host()->list().config.timing.drain;
+    if (!hands_over && role_.engine() && node.role == Role::primary &&
+        !role_.engine()->drain_files(patience))
+        return change_.resume();
     change_.give_way(order.reason, successor);
 }
 

@@ -38,3 +38,15 @@ def unshipped_commits_that_a_stop_leaves_are_reported_and_saved(lab):
     with stock('a/x.db') as db:
         db.execute('PRAGMA locking_mode=EXCLUSIVE'), insert(db, 1), lab.stop('a')
     logs('a', 'saves them as diverged'), lab.leader(), lab.start('a'), eventually(lambda: [1] in lab.saved('a'))
+
+
+@case
+def unshipped_commits_outlast_the_full_disk_of_a_paused_primary(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'async'), lab.streams('a', 2), lab.must('pause', 'a')
+    before = epoch(lab, 'a')
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)')
+        with full_disk('a'):
+            logs('a', 'gives its primacy up')
+        eventually(lambda: epoch(lab, 'b') > before)
+    shows('b/x.db', 1), shows('a/x.db', 1)
