@@ -17,6 +17,7 @@ namespace {
 
 constexpr Nanos kAppGoneAfter = 40ms;
 constexpr Nanos kShipPatience = 10s;
+constexpr Nanos kShipPatienceIfSync = 1s;  // the replicas have every confirmed commit
 constexpr Instant kAppPresent{INT64_MAX};
 constexpr Nanos kManualHostStays = 10s;
 constexpr int kVotesQueuedMax = 256;
@@ -372,13 +373,15 @@ Status Elections::ship_commits(Instant give_up) {
 void Elections::release_without_application() {
     const failover::NodeView view = host_->view();
     if (view.leader != failover::LeaderPhase::open || view.policy.paused) return;
-    const Status shipped = ship_commits(boot_now() + kShipPatience);
+    const bool is_async = voters_.config.sync_k == 0;
+    const Status shipped =
+        ship_commits(boot_now() + (is_async ? kShipPatience : kShipPatienceIfSync));
     if (!site_.control.nobody_present()) return;
     if (!shipped) {
         note(NoteLevel::warning, "the application is gone, and the replicas may lack its commits",
              {{"reason", shipped.error().message}});
         app_gone_at_ = boot_now() + kShipPatience;
-        if (voters_.config.sync_k == 0 && voters_.config.lag_max_on_failover == 0) return;
+        if (is_async && voters_.config.lag_max_on_failover == 0) return;
     }
     app_gone_at_.reset();
     host_->post(failover::event::AppGone{});
