@@ -42,7 +42,8 @@ if(TARGET manual)
            every_page_size a_commit_that_waits a_fence_stops_all a_rotation a_discarded_migration
            spilled_savepoint overlapping_commits_let a_backlog_behind steady_writers_lock
            without_its_wals_follows a_split_moves costs_a_voter_no_commit
-           an_unknown_schema_stops a_timeout_damages a_retry_that_changes)
+           an_unknown_schema_stops a_timeout_damages a_retry_that_changes program_has_reset
+           from_its_copy_at)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})
