@@ -365,7 +365,10 @@ Status Elections::ship_commits(Instant give_up) {
     for (;; pause_for(10ms)) {
         Status shipped = role_.engine()->await_replicas(give_up - boot_now());
         // A group reports a file as busy while it recovers a large WAL that a program has left.
-        if (shipped || shipped.error().code != Errc::busy || boot_now() >= give_up) return shipped;
+        // A locked file looks the same, so only asynchronous commits are worth another try.
+        const bool is_tried_again =
+            !shipped && shipped.error().code == Errc::busy && voters_.config.sync_k == 0;
+        if (!is_tried_again || boot_now() >= give_up) return shipped;
     }
 }
 

@@ -417,9 +417,10 @@ void Handover::on(failover::action::StepDown& order) {
     if (node.role == Role::fenced && node.superseded_by.value == 0 && !node.behind)
         return change_.resume();
     // The same if a group's files have commits that the pack lacks: a replica would revert them.
-    const Nanos patience = elections_.host()->list().config.timing.drain;
-    if (!hands_over && role_.engine() && node.role == Role::primary &&
-        !role_.engine()->drain_files(patience))
+    const failover::Config& config = elections_.host()->list().config;
+    const bool keeps_commits = config.sync_k == 0 || elections_.host()->view().policy.paused;
+    if (keeps_commits && !hands_over && role_.engine() && node.role == Role::primary &&
+        !role_.engine()->drain_files(config.timing.drain))
         return change_.resume();
     change_.give_way(order.reason, successor);
 }
