@@ -44,7 +44,7 @@ Error refuse_choice(const std::string& doubt, const HistorySpan& one, const Hist
 
 // A history whose origin is damaged may be of any database.
 bool may_be_of(const HistorySpan& span, const std::string& database) {
-    return span.origin.database == database || span.origin.database.empty();
+    return span.origin.names(database) || span.origin.database.empty();
 }
 
 }  // namespace
@@ -150,9 +150,9 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
 
 Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpan& chosen,
                          const std::string& database) {
-    if (may_be_of(chosen, database) || chosen.origin.names(database)) return ok_status();
+    if (may_be_of(chosen, database)) return ok_status();
     for (auto own = spans.rbegin(); own != spans.rend(); ++own) {
-        if (own->has_base && own->origin.names(database))
+        if (own->has_base && may_be_of(*own, database))
             return refuse_choice("the newest history is of another path, and may be of a copy",
                                  chosen, *own);
     }

@@ -40,7 +40,7 @@ std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
 // has a base. refused: the choice is ambiguous. Requires: `spans` is not empty. Pure.
 Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                           const RestoreTarget& target);
-// refused: `chosen` is of another path, and `database` has a history of its own. The archive
+// refused: `chosen` is of another path, and `database` may have a history of its own. The archive
 // does not show whether the database has moved there, or whether that is only a copy. Pure.
 Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpan& chosen,
                          const std::string& database);

@@ -96,3 +96,9 @@ def lineage_fills_its_first_path_after_a_switchover_to_another(lab):
 def a_dry_run_fails_as_its_restore_does_if_the_last_log_file_is_empty(lab):
     set_up(lab), commit(lab, 'a', 1, 2), lab.stop('a'), os.truncate(max(glob.glob('archive/*/log/*')), 0)
     assert 'error' in lab.tanist('restore', 'archive', 'out') and 'error' in lab.tanist('restore', 'archive', '--dry-run')
+
+
+@case
+def lineage_takes_no_copy_for_an_original_without_an_origin(lab):
+    os.remove((original := archive_an_earlier_copy(lab)) + '/origin'), shutil.rmtree('a'), os.mkdir('a')
+    assert original in lab.refusal('--db', 'a/x.db', *filling(lab))
