@@ -144,3 +144,11 @@ def a_failed_manual_switchover_is_a_problem_until_a_node_leads(lab):
     eventually(lambda: 'it was elected, but' in lab.problems(B) and lab.must('status', B)['data'] == 'whole')
     assert 'promote' in lab.must('status', A)['way_on']['command']
     lab.must('promote', B, '--yes'), eventually(lambda: not lab.problems(A) + lab.problems(B))
+
+
+@case
+def a_primary_that_cannot_follow_on_a_full_disk_runs_its_fence_hook(lab):
+    lab.small_disk('a'), create(A), lab.cluster('abc', *AUTOMATIC, '--on-fence', f'touch {lab.folder}/fenced', ack='durable:1')
+    lab.leader(), insert(lab.connect(A), 1), pathlib.Path('fenced').unlink(missing_ok=True)
+    with full_disk('a'):
+        eventually(lambda: os.path.exists('fenced'))

@@ -325,6 +325,8 @@ void RoleChange::give_way(const std::string& why, const std::string& successor) 
 }
 
 void RoleChange::cannot_follow(const std::string& why, const Error& error) {
+    // The successor runs on_promote, however long this node's on_demote has to wait.
+    if (role_.is_announced()) role_.run_hook(HookEvent::fence, "", "superseded", 0);
     if (std::exchange(demotion_logged_, error.message) != error.message) {
         note(NoteLevel::error, "cannot become a replica yet", {{"reason", error.message}});
     }
