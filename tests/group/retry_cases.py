@@ -17,7 +17,8 @@ def retry_until_the_replica_is_back(lab, start_replica):
     lab.kill('b'), (db := pipelined(lab, timeout='100ms'))
     assert [failure(db, PAY), failure(db, PAY), last_commit(db)] == [UNCONFIRMED, UNCONFIRMED, 'unconfirmed']
     db.close()
-    assert failure(pipelined(lab, timeout='100ms'), PAY) == UNCONFIRMED
+    for sql in PAY, 'DELETE FROM t WHERE 0':
+        assert failure(pipelined(lab, timeout='100ms'), sql) == UNCONFIRMED
     start_replica(), (db := pipelined(lab, 'applied:1')).execute(PAY)
     assert last_commit(db) == 'confirmed' and values(B) == [3]
 
