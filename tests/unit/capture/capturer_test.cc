@@ -283,32 +283,31 @@ TEST_CASE("capturer: a writer that was killed in its wait changes nothing for a 
     CHECK(p.capturer->needs_polling());
 }
 
+// Commits 2000 times while the engine works. Returns the number of refused commits.
+int write_beside_engine(Primary& p, Stock& app) {
+    std::atomic<int> left{2000};
+    int refused = 0;
+    std::thread writer([&] {
+        for (; left > 0; --left) refused += app.try_run(insert(left % 500)) != SQLITE_OK;
+    });
+    // The engine may refuse writers at twice the bound. A slow disk must not let the WAL get there.
+    while (left > 0 || p.header().max_frame > p.options.wal_bytes_max / 4096) {
+        (void)p.poll();
+        p.maintain();
+    }
+    writer.join();
+    (void)p.poll();
+    return refused;
+}
+
 // A program that is its database's only writer has no reason to know SQLITE_BUSY.
 TEST_CASE("capturer: a stock writer without a busy timeout goes on while the WAL is restarted") {
     Primary p;
     p.start();
-    std::atomic<int> refused{0};
-    std::atomic<bool> done{false};
-    std::atomic<int> restarts{0};
-    std::thread writer([&] {
-        Stock app(p.path);
-        sqlite3_busy_timeout(app.db(), 0);
-        // How soon two restarts have come depends on what else the machine does.
-        for (int k = 1; k <= 8000 || (restarts < 2 && k <= 300'000); ++k) {
-            refused += app.try_run(insert(k % 500)) != SQLITE_OK;
-        }
-        done = true;
-    });
-    for (uint32_t salt = p.control.captured().salt1; !done;) {
-        (void)p.poll();
-        p.maintain();
-        const uint32_t now = p.control.captured().salt1;
-        restarts += now != std::exchange(salt, now);
-    }
-    writer.join();
-    (void)p.poll();
-    CHECK(refused == 0);
-    CHECK(restarts > 1);
+    Stock app(p.path);
+    app.run("PRAGMA busy_timeout=0; " + insert(1));
+    const uint32_t salt = p.header().salt.salt1;  // counts the restarts
+    while (p.header().salt.salt1 - salt < 4) REQUIRE(write_beside_engine(p, app) == 0);
     CHECK(p.count(RecordKind::gap) == 1);
     CHECK(p.log_equals_database());
 }
