@@ -17,6 +17,8 @@ class LockHolder {
     // Returns a process id; -1: in another PID namespace. 0: the slot is free, this process holds
     // it, or the holder cannot be determined.
     int holder(int slot) const;
+    // Like holder() != 0, but a connection of this process counts, too.
+    bool is_held(int slot) const;
     // Returns "app.db: process 12 keeps the write lock", with the remedy.
     std::string describe_writer(const std::string& db) const;
 

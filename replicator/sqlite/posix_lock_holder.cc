@@ -10,8 +10,21 @@
 namespace tanist {
 
 namespace {
+
 // The lock byte of slot 0 in the -shm file (sqlite.org/walformat.html, section 2.1).
 constexpr off_t kLockBytesAt = 120;
+
+int find_holder(int fd, int command, int slot) {
+    struct flock lock {};
+    lock.l_type = F_RDLCK;
+    lock.l_whence = SEEK_SET;
+    lock.l_start = kLockBytesAt + slot;
+    lock.l_len = 1;
+    if (fd < 0 || ::fcntl(fd, command, &lock) != 0 || lock.l_type == F_UNLCK) return 0;
+    // The kernel reports no id for a process in another PID namespace.
+    return lock.l_pid > 0 ? lock.l_pid : -1;
+}
+
 }  // namespace
 
 LockHolder::LockHolder(const std::string& db) {
@@ -29,16 +42,9 @@ LockHolder::LockHolder(const std::string& db) {
     ::closedir(descriptors);
 }
 
-int LockHolder::holder(int slot) const {
-    struct flock lock {};
-    lock.l_type = F_RDLCK;
-    lock.l_whence = SEEK_SET;
-    lock.l_start = kLockBytesAt + slot;
-    lock.l_len = 1;
-    if (fd_ < 0 || ::fcntl(fd_, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) return 0;
-    // The kernel reports no id for a process in another PID namespace.
-    return lock.l_pid > 0 ? lock.l_pid : -1;
-}
+int LockHolder::holder(int slot) const { return find_holder(fd_, F_GETLK, slot); }
+
+bool LockHolder::is_held(int slot) const { return find_holder(fd_, F_OFD_GETLK, slot) != 0; }
 
 std::string LockHolder::describe_writer(const std::string& db) const {
     const int process = holder(kLockWrite);

@@ -47,13 +47,19 @@ Status Capturer::State::judge_wal() {
     Result<FileStat> file = stat_path(handle.path() + "-wal");
     const std::optional<WalIndexHeader> header = read_wal_index_header(index);
     if (!file || !header || file->modified_ns == wal_judged_ns) return say_foreign();
+    // The frames of a writer that shares the wal-index prove nothing. They may be many, and a lock
+    // could refuse that writer's next transaction.
+    const auto is_written = [&] {
+        return locks.is_held(kLockWrite) || read_wal_index_header(index) != header;
+    };
+    if (is_written()) return say_foreign();
     Result<WalBeyond> beyond = read_wal_beyond(handle, frames, *header);
     if (!beyond) return std::move(beyond).error();
     if (!beyond->nothing()) {
+        if (is_written()) return say_foreign();
         EngineWrites shown(control);
         SlotLock write(handle);
         const bool locked = TANIST_TRY(write.take(kLockWrite, 1));
-        // A writer that shares the wal-index is at work.
         if (!locked || read_wal_index_header(index) != header) return say_foreign();
         beyond = read_wal_beyond(handle, frames, *header);
         if (!beyond) return std::move(beyond).error();

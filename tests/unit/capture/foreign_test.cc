@@ -5,6 +5,7 @@
 #include "replicator/os/file.h"
 #include "replicator/primary/capture/wal_beyond.h"
 #include "replicator/sqlite/foreign_writers.h"
+#include "tests/support/bytes_read.h"
 #include "tests/support/eventually.h"
 #include "tests/unit/capture/capture_fixture.h"
 
@@ -68,6 +69,15 @@ TEST_CASE("foreign: the engine searches for an idle writer, unless a program's c
     CHECK(p.capturer->close_cleanly(true).ok());
     CHECK_FALSE(p.capturer->close_cleanly(false).ok());
     ::pclose(idle);
+}
+
+TEST_CASE("foreign: the search does not read the frames of an open transaction") {
+    Beside p;
+    Stock app(p.path);
+    app.run("PRAGMA cache_size=2; BEGIN; " + insert(2, "zeroblob(5000000)"));
+    const uint64_t before = bytes_read();
+    CHECK(p.capturer->close_cleanly(true).ok());
+    CHECK(bytes_read() - before < 1'000'000);
 }
 
 // Its writer may have been killed, and then the next commit overwrites it.
