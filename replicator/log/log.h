@@ -162,6 +162,9 @@ class Log {
     void mark_last_sync();
     // Drops all records. The history continues after `base`. Durable on return.
     Status reset(const LogPoint& base);
+    // Closes `log`, and drops its records after `last`. Durable on return. After an error or a
+    // crash, the log ends at `last` or later. invalid: `last` is no record of the log.
+    static Status truncate(std::unique_ptr<Log> log, const LogPoint& last);
     // Drops the oldest whole segments while the log holds more than bytes_max. If `needed` is set,
     // also drops segments below `needed` as long as `keep_bytes` remain. Always keeps the last
     // segment, unpublished records, and the records after `dispensable`. Returns the new first LSN;

@@ -12,12 +12,12 @@ namespace {
 constexpr size_t kSparesMax = 3;
 constexpr size_t kReusedSegments = 8;
 constexpr uint64_t kFirstBytes = 256u << 10;  // of a new log; make_room() allocates the rest
-constexpr uint64_t kZeroBytes = 1u << 20;
+constexpr uint64_t kWriteAtOnceBytes = 1u << 20;
 constexpr uint64_t kSmallSync = 64u << 10;
 constexpr uint64_t kBlocksAhead = 256u << 10;
 
 Status write_zeros(File& file, uint64_t from, uint64_t to) {
-    const Bytes zeros(static_cast<size_t>(std::min(kZeroBytes, to - from)));
+    const Bytes zeros(static_cast<size_t>(std::min(kWriteAtOnceBytes, to - from)));
     while (from < to) {
         const size_t count = static_cast<size_t>(std::min<uint64_t>(zeros.size(), to - from));
         TANIST_TRY(file.write_at(from, ByteView(zeros).first(count)));
@@ -97,6 +97,47 @@ Status Log::State::finish_reset() {
     TANIST_TRY(sync_directory(directory));
     const std::string name = segment_name(finished.position.lsn.next());
     TANIST_TRY(rename_path(path(kResetName), path(name)));
+    return sync_directory(directory);
+}
+
+Status Log::truncate(std::unique_ptr<Log> log, const LogPoint& last) {
+    State& s = *log->state_;
+    bool has_last = false;
+    std::string name;  // of the segment with the first record to drop
+    uint64_t kept_bytes = 0;
+    const auto visit = [&](const std::string& in, uint64_t offset, const RecordHeader& record) {
+        has_last |= record.point() == last;
+        if (record.lsn != last.position.lsn.next()) return;
+        name = in;
+        kept_bytes = offset;
+    };
+    TANIST_TRY(log->sync());
+    TANIST_TRY(walk_log(s.directory, s.options.cipher, false, visit));
+    if (!has_last) return invalid(s.directory + " has no record " + to_string(last.position));
+    if (name.empty()) return ok_status();
+    for (auto later = s.segments.rbegin(); later->first() > last.position.lsn.next(); ++later) {
+        TANIST_TRY(remove_path(s.segment_path(later->first())));
+        TANIST_TRY(sync_directory(s.directory));
+    }
+    return s.replace_by_prefix(name, kept_bytes, last.position.lsn);
+}
+
+// A copy changes the records and their marks at once, and spares a hard link of the archive's.
+Status Log::State::replace_by_prefix(const std::string& name, uint64_t bytes, Lsn end) {
+    const File from = TANIST_TRY(File::open(path(name), File::Mode::read));
+    TANIST_TRY(remove_path(path(kFreshName)));
+    File to = TANIST_TRY(File::open(path(kFreshName), File::Mode::create));
+    Bytes part;
+    for (uint64_t at = 0; at < bytes; at += part.size()) {
+        part.resize(std::min(kWriteAtOnceBytes, bytes - at));
+        TANIST_TRY(from.read_exactly_at(at, part));
+        TANIST_TRY(to.write_at(at, part));
+    }
+    std::array<uint8_t, kMarks * kMarkBytes> both{};
+    seal_mark({boot, end}, std::span(both).first<kMarkBytes>());
+    TANIST_TRY(to.write_at(kMarkAt, both));
+    TANIST_TRY(to.sync_data());
+    TANIST_TRY(rename_path(path(kFreshName), path(name)));
     return sync_directory(directory);
 }
 

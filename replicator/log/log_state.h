@@ -113,6 +113,7 @@ struct Log::State {
     Status drop_torn(const FoundLog& found);
     Status sync_found(const FoundLog& found);
     Status finish_reset();
+    Status replace_by_prefix(const std::string& name, uint64_t bytes, Lsn end);
     Result<File> make_segment(const std::string& name, const LogPoint& previous, uint64_t bytes);
     Status write_mark(const BootId& of, Lsn synced);
     void write_blocks_ahead();

@@ -587,7 +587,7 @@ Status RoleChange::save_tail(const Divergence& found) {
                     "two promotions did not know of each other, and that of " + found.primary +
                         " counts; see: tanist diverged list");
     }
-    return cuts ? log->reset(found.common) : ok_status();
+    return cuts ? drop_diverged_tail(site_.layout, std::move(log), found.common) : ok_status();
 }
 
 }  // namespace tanist

@@ -299,6 +299,16 @@ Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& lo
     return true;
 }
 
+Status drop_diverged_tail(const Layout& layout, std::unique_ptr<Log> log, const LogPoint& common) {
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
+    const Lsn cut = common.position.lsn;
+    // After a boot, only a bounded intent says how far the database can be.
+    const bool is_known = last && !last->syncing && (last->bounded || last->boot == boot_id());
+    const bool needs_records = is_known && last->target.position.lsn < cut &&
+                               log->base().position.lsn < cut && cut <= log->end().position.lsn;
+    return needs_records ? Log::truncate(std::move(log), common) : log->reset(common);
+}
+
 bool is_database_saved(const Layout& layout, const LogPoint& end) {
     return any_facts_have(layout, "common_proved = false\n" + end_lines(end)) ||
            any_facts_have(layout, common_lines({}, true) + end_lines(end));

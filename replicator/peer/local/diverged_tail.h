@@ -56,6 +56,9 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
 // true. The copy is not synced. Requires: as save_diverged_tail().
 Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& log,
                              const std::string& path);
+// Closes `log`, and makes it end at `common`. If the database is before `common`, the log keeps the
+// records that lead there, so the replica needs no sync. Requires: the tail is saved.
+Status drop_diverged_tail(const Layout& layout, std::unique_ptr<Log> log, const LogPoint& common);
 // Whether the whole database was saved when its log ended at `end`.
 bool is_database_saved(const Layout& layout, const LogPoint& end);
 // Returns the database's last known point if that is after the log's `end`, and the records between
