@@ -62,7 +62,6 @@ constexpr Nanos kLockPatienceBeyondBound = 5ms;
 constexpr Nanos kRestartBackoffMin = 2ms;
 constexpr Nanos kRestartBackoffMax = 50ms;
 constexpr Nanos kRestartBackoffBeyondBound = 20ms;
-constexpr uint64_t kImpoliteFactor = 2;
 
 // Slots READ1 to READ4, except the pin's. The holder of all of them is alone: nobody reads from the
 // WAL, and a writer needs a READ slot before it asks for WRITE. Meanwhile SQLite retries by itself
@@ -126,10 +125,18 @@ void Capturer::State::record_pace(Instant now) {
         paced_salt2 = known.wal.salt2;
         wal_began_at = now;
         wal_was_long_at = {};
+        first_beyond_bytes = 0;
     }
+    if (first_beyond_bytes == 0 && wal_bytes() > options.wal_bytes_max)
+        first_beyond_bytes = wal_bytes();
     if (wal_was_long_at.ns == 0 && known.wal.frame >= kHoldFrames) wal_was_long_at = now;
     const uint32_t waited = control->gather.commits.load(std::memory_order_relaxed);
     if (std::exchange(waited_commits, waited) != waited || prepared) waiters_seen_at = now;
+}
+
+// Only then may a restart refuse a writer. One large commit is no reason for that.
+bool Capturer::State::wal_keeps_growing() const {
+    return first_beyond_bytes != 0 && wal_bytes() > first_beyond_bytes + options.wal_bytes_max;
 }
 
 // Requires: the WAL is long.
@@ -235,8 +242,8 @@ Result<bool> Capturer::State::restart(Nanos patience) {
     Result<bool> cut = wal_file_is_too_long ? may_cut() : false;
     if (!cut) return cut;
     if (!*cut && known.wal.frame == 0) return false;
-    const bool spare = wal_bytes() <= kImpoliteFactor * options.wal_bytes_max;
-    if (write_back_took > kSlowWriteBack && !spare) return restart_under_write_lock(*cut, patience);
+    if (write_back_took > kSlowWriteBack && wal_keeps_growing())
+        return restart_under_write_lock(*cut, patience);
     return restart_between_transactions(*cut, patience);
 }
 
@@ -303,7 +310,7 @@ Result<bool> Capturer::State::restart_between_transactions(bool cut, Nanos patie
     if (!locked || !*locked) return locked;
     // A reader on slot 0 loses nothing by a restart. But if it then wants to write, it gets
     // SQLITE_BUSY_SNAPSHOT. Avoid that unless the WAL keeps growing.
-    const bool spare = wal_bytes() <= kImpoliteFactor * options.wal_bytes_max;
+    const bool spare = !wal_keeps_growing();
     SlotLock reader_0(handle);
     locked = reader_0.take_before(boot_now() + kLockPatience, lock_read(0), 1);
     if (!locked) return locked;

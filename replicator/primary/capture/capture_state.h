@@ -175,6 +175,7 @@ struct Capturer::State {
     Result<bool> restart_is_due(Instant now);
     bool writer_writes_back(Instant now);
     void record_pace(Instant now);
+    bool wal_keeps_growing() const;
     bool writer_is_fast(Instant now) const;
     Result<bool> hold_checkpoint(Instant now, const WalCheckpointInfo& info);
     Result<bool> restart(Nanos patience);
@@ -279,6 +280,7 @@ struct Capturer::State {
     bool others_checkpoint = false;  // another process holds CHECKPOINT now
     Instant made_way_until;          // until then the pin may stay released
     uint32_t gave_up_at_frame = 0;
+    uint64_t first_beyond_bytes = 0;  // the first length of this WAL that was seen beyond its bound
     Instant restartable_since;
     // Duration of the last write-back. The initial value counts as neither quick nor slow.
     Nanos write_back_took = std::chrono::milliseconds(50);

@@ -84,6 +84,20 @@ TEST_CASE("write_back: readers and writers go on if the disk stalls in the last 
     CHECK(app.number("SELECT count(*) FROM t") == 22);
 }
 
+TEST_CASE("write_back: a restart refuses an open transaction only if the WAL keeps growing") {
+    SlowDisk p;
+    Stock app(p.path);
+    app.run("BEGIN");
+    for (const int answer : {SQLITE_OK, SQLITE_BUSY}) {
+        app.run(insert(1, "randomblob(500000)") + "; COMMIT; PRAGMA wal_checkpoint");
+        app.run("BEGIN; SELECT count(*) FROM t");
+        (void)p.poll();
+        before_read_slots = [] {};
+        while (before_read_slots) p.maintain();
+        CHECK(app.try_run(insert(2)) == answer);
+    }
+}
+
 // A writer syncs its frames before it shows them, and the file watch does not fire again then.
 TEST_CASE("capture: frames that are written and not yet visible make the engine look again soon") {
     SlowDisk p;
