@@ -107,9 +107,8 @@ void Leader::on_need_token(const NodeKey& from) {
 void Leader::renew() {
     next_renew_ = now_ + timing_.heartbeat;
     if (config_.manual()) return;
-    // L6: a node that cannot write its log must not stay primary.
-    if (now_ >= context_.progress + timing_.lease)
-        return release({}, "the log's disk makes no progress");
+    // L6: a node that cannot write its log must not keep its lease.
+    if (disk_stalls()) return release_for_disk("the log's disk makes no progress");
     send_to_others(Renew{epoch(), now_, log_.end.position, committed_, policy_});
 }
 
@@ -144,7 +143,9 @@ void Leader::recompute_lease() {
         std::sort(renewed.begin(), renewed.end(), std::greater<>());
         lease_until_ = renewed[majority - 1] + timing_.lease;
     }
-    voter_.promise_to_self(epoch(), lease_until_);
+    // A disk that hangs may hold a commit that no look has found. Capture gets a lease to find it.
+    if (withholds_release() && log_.writable) keeps_vote_until_ = now_ + timing_.lease;
+    voter_.promise_to_self(epoch(), std::max(lease_until_, keeps_vote_until_));
 }
 
 // ---- acknowledgements and the commit rule

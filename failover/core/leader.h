@@ -6,6 +6,7 @@
 //   starting, open, draining --disk makes no progress--> releasing
 //   open, draining --log cannot be written, application gone--> releasing
 //   any --promised > epoch, anywhere--> none (StepDown)
+// While withholds_release() is true, the disk changes no phase.
 //
 // Lease: each voter counts with the sending time of the newest renewal that it answered. The lease
 // ends timing.lease after the majority-th newest of these times. Commits need acknowledgements,
@@ -64,6 +65,9 @@ class Leader : NodePart {
     // epoch.
     bool believes(const NodeKey& voter) const;
 
+    // True if the disk fails or hangs, and the role stays because a release might lose commits.
+    bool withholds_release() const;
+
     bool active() const { return phase_ != LeaderPhase::none; }
     LeaderPhase phase() const { return phase_; }
     Epoch epoch() const { return active() ? epoch_ : Epoch(0); }
@@ -101,7 +105,9 @@ class Leader : NodePart {
     void maintain_change();
     void maintain_strength();
     void maintain_switchover();
+    bool disk_stalls() const { return now_ >= context_.progress + timing_.lease; }
     void maintain_log();
+    void release_for_disk(const std::string& reason);
     void release(const NodeKey& successor, const std::string& reason);
 
     Voter& voter_;
@@ -114,6 +120,7 @@ class Leader : NodePart {
     Instant next_renew_{0};
     Instant lease_until_{0};
     Instant without_lease_since_{0};
+    Instant keeps_vote_until_{0};  // also after the lease
     Gate gate_;
     // Commits.
     Lsn barrier_;  // the epoch's first record; zero: not yet appended

@@ -53,7 +53,17 @@ void Leader::maintain_switchover() {
 void Leader::maintain_log() {
     const bool serves = phase_ == LeaderPhase::open || phase_ == LeaderPhase::draining;
     if (!serves || config_.manual() || log_.writable || reachable().empty()) return;
-    release({}, "its log cannot be written");
+    release_for_disk("its log cannot be written");
+}
+
+void Leader::release_for_disk(const std::string& reason) {
+    if (!withholds_release()) release({}, reason);
+}
+
+// A release certifies the log's end, but writers may have committed since the last look. Without a
+// release an election needs this node's vote. That comes after the gate has closed, and obeys G6.
+bool Leader::withholds_release() const {
+    return active() && protects_unlogged_commits(config_) && (!log_.writable || disk_stalls());
 }
 
 void Leader::on_app_gone() {

@@ -301,6 +301,7 @@ NodeView Node::view() const {
     view.promise_until = voter_.promise_until();
     view.order_patience = candidate_.order_patience();
     view.withholds_until = voter_.withholds_until();
+    view.withholds_release = leader_.withholds_release();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;
     if (!leader_.active()) view.refusals = candidate_.refusals();

@@ -96,6 +96,7 @@ struct NodeView {
     Instant promise_until{0};
     Instant withholds_until{0};
     Nanos order_patience{0};  // how long an event::Promote would be tried
+    bool withholds_release = false;
     bool suspect = false;
     bool lost_hard_state = false;
     std::map<NodeKey, RefuseReason> refusals;

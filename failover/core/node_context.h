@@ -20,8 +20,16 @@ struct LogState {
     bool writable = true;
     // The database differed from the leader's. Either may be damaged, so this node campaigns last.
     bool differs = false;
+    // The WAL, or the files of a group, may have commits after `end`. False is only the result of
+    // the last look: while writers run, it proves nothing.
+    bool lacks_commits = false;
     bool operator==(const LogState&) const = default;
 };
+
+// True if a commit succeeds before it is in the log, and yet only an operator may give it up.
+inline bool protects_unlogged_commits(const Config& config) {
+    return !config.manual() && config.sync_k == 0 && config.lag_max_on_failover == 0;
+}
 
 // Order of candidates if several could win: log end, then priority, then key.
 struct CandidateRank {

@@ -115,7 +115,15 @@ bool Voter::log_forbids(const GrantTerms& terms) const {
         return terms.kind != VoteKind::accept_loss && terms.base.position < hard_state_.commit_hint;
     const LogPoint& base = terms.base;
     if (mutant(Mutation::lsn_only)) return base.position.lsn < log_.end.position.lsn;
+    if (base.position == log_.end.position)
+        return is_unasked(terms.kind) && terms.candidate != self() && counts_unlogged_commits();
     return base.position < log_.end.position;  // epoch first, then LSN
+}
+
+// If a loss is allowed, such commits count only while this node can be elected instead.
+bool Voter::counts_unlogged_commits() const {
+    if (!log_.lacks_commits || config_.sync_k != 0) return false;
+    return protects_unlogged_commits(config_) || (log_.writable && context_.stands && electable());
 }
 
 // Candidates increment the highest epoch that they hear of, so one false claim could use up all

@@ -123,6 +123,7 @@ class Voter : NodePart {
     bool pause_excludes(const NodeKey& candidate) const;
     bool is_successor(const NodeKey& node) const;
     bool log_forbids(const GrantTerms& terms) const;
+    bool counts_unlogged_commits() const;
     void refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict);
     bool knows_leader(Epoch epoch, const NodeKey& leader) const;
     bool same_epoch(const NodeKey& from, Epoch epoch);

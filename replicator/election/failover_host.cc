@@ -109,6 +109,16 @@ void FailoverHost::admit(Writers writers) {
     if (gate_.state == failover::GateState::open) show_gate(boot_now());
 }
 
+void FailoverHost::show_unshipped(std::string why) {
+    std::lock_guard lock(epoch_guard_.mutex_);
+    unshipped_ = std::move(why);
+}
+
+std::string FailoverHost::unshipped() const {
+    std::lock_guard lock(epoch_guard_.mutex_);
+    return unshipped_;
+}
+
 failover::NodeView FailoverHost::view() const {
     std::lock_guard lock(epoch_guard_.mutex_);
     return node_->view();
@@ -174,25 +184,13 @@ bool FailoverHost::is_needless_candidacy(const failover::event::Received& receiv
     return true;
 }
 
-// A vote compares logs. After a restart, a group's files may have asynchronous commits that its log
-// lacks yet. Once they are packed, this node refuses such a candidate by G6.
-bool FailoverHost::is_early_candidacy(const failover::event::Received& received) const {
-    const auto* ask = std::get_if<failover::VoteAsk>(&received.message);
-    if (ask == nullptr || !ask->pre || !failover::is_unasked(ask->terms.kind)) return false;
-    const bool packs = static_cast<Role>(control_->role.load()) != Role::replica &&
-                       control_->group.pending > control_->group.problems;
-    return packs && start_.list.config.sync_k == 0 && gate_.state != failover::GateState::open &&
-           log_ && log_->writable && ask->terms.base.position == log_->end.position;
-}
-
 // Events that arrive while a role changes wait: a decision needs a log in a known state.
 void FailoverHost::take_inbox() {
     for (failover::Event& input : inbox_.take()) deferred_.push_back(std::move(input));
     for (failover::Event& input : std::exchange(deferred_, {})) {
         if (const auto* received = std::get_if<failover::event::Received>(&input)) {
             link_.heard(received->from, boot_now());
-            if (is_needless_candidacy(*received, boot_now()) || is_early_candidacy(*received))
-                continue;
+            if (is_needless_candidacy(*received, boot_now())) continue;
         }
         if (!step(input)) deferred_.push_back(std::move(input));
     }
@@ -392,7 +390,7 @@ void FailoverHost::publish(Instant now) {
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
          in_use, std::move(held), leads ? unprotected : std::nullopt,
          setting_not_in_force(start_.list.config, start_.settings),
-         !leads && start_.settings.failover.nofailover}));
+         !leads && start_.settings.failover.nofailover, unshipped()}));
 }
 
 }  // namespace tanist

@@ -58,6 +58,8 @@ class FailoverHost {
     // manual failover it has no effect.
     enum class Writers { all, running, none };
     void admit(Writers writers);
+    // For the status: why no release follows the application's exit; "": none is withheld.
+    void show_unshipped(std::string why);
 
     // Any thread.
     void post(failover::Event event) { inbox_.put(std::move(event)); }
@@ -78,7 +80,6 @@ class FailoverHost {
     void run();
     void decide_whether_to_stand(Instant now);
     bool is_needless_candidacy(const failover::event::Received& received, Instant now);
-    bool is_early_candidacy(const failover::event::Received& received) const;
     void take_inbox();
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);
@@ -98,6 +99,7 @@ class FailoverHost {
     void show_gate(Instant now);
     void publish_policy(const failover::NodeView& view);
     std::vector<NodeKey> following(Instant now) const;
+    std::string unshipped() const;
     void publish(Instant now);
 
     FailoverStart start_;
@@ -116,6 +118,7 @@ class FailoverHost {
     bool ticked_ = true;                      // false: the Tick waits for the role change, too
     failover::Gate gate_;
     Writers admitted_ = Writers::all;  // guarded by the EpochGuard's mutex
+    std::string unshipped_;            // guarded by the same
     Instant hopeful_until_{0};         // until then, writers wait although the gate is closed
     Instant asks_until_{0};            // until then, this node waits for the other voters' lists
     bool stands_ = true;               // as the node knows it

@@ -41,7 +41,7 @@ std::string why_config_prevents_failover(const failover::Config& config) {
                "for "
                "another, unless nofailover is meant";
     }
-    if (config.sync_k == 0 && config.lag_max_on_failover == 0) {
+    if (failover::protects_unlogged_commits(config)) {
         return "commits are asynchronous and max_lag_on_failover is off: an election needs all " +
                std::to_string(data) + " data members, or an operator";
     }
@@ -136,8 +136,30 @@ Json authority_json(const FailoverFacts& facts) {
             {"record", record}};
 }
 
+// True if this node can neither be elected nor vote for another one, until its disk works.
+bool blocks_election(const FailoverFacts& facts) {
+    return failover::protects_unlogged_commits(facts.list.config) && facts.log.lacks_commits &&
+           !facts.log.writable;
+}
+
+// Returns why this node lets no other one take over although one should, or "".
+std::string why_withheld(const FailoverFacts& facts) {
+    std::string cause;
+    if (facts.view.withholds_release || (facts.leaderless && blocks_election(facts))) {
+        cause = "its disk is full, fails or hangs; make room or repair the disk";
+    } else if (facts.view.leader == failover::LeaderPhase::open && !facts.unshipped.empty()) {
+        cause = "its application is gone, and " + facts.unshipped +
+                "; remove that cause or start the application";
+    }
+    if (cause.empty()) return "";
+    return "this node lets no replica take over, because that may lose commits and "
+           "max_lag_on_failover is off: " +
+           cause + "; to accept the loss, stop its tanistd and run `tanist promote` on a replica";
+}
+
 // Returns why the loss of the primary would stop writes now, or "".
 std::string problem_of(const FailoverFacts& facts) {
+    if (std::string withheld = why_withheld(facts); !withheld.empty()) return withheld;
     std::string why = authority_problem(facts);
     if (facts.leaderless)
         return "no primary is known to take writes; `tanist status` on this machine names the way "

@@ -25,7 +25,8 @@ struct FailoverFacts {
     std::vector<NodeKey> held = {};           // leader: the voters that an operator holds
     std::optional<AckRule> unprotected = {};  // leader: an election may lose its commits
     std::string unused_setting = {};          // see setting_not_in_force()
-    bool nofailover = false;  // by this node's settings, which the voters may not know yet
+    bool nofailover = false;     // by this node's settings, which the voters may not know yet
+    std::string unshipped = {};  // see FailoverHost::show_unshipped()
 };
 
 std::string failover_status(const FailoverFacts& facts);

@@ -327,6 +327,7 @@ void Elections::maintain(bool busy) {
     if (!busy) change_voters_when_due();
     if (!role_.engine()) app_gone_at_.reset();
     if (!busy) watch_application();
+    if (host_ && app_gone_at_.value_or(kAppPresent) == kAppPresent) host_->show_unshipped("");
     revive();
 }
 
@@ -384,7 +385,8 @@ void Elections::release_without_application() {
         note(NoteLevel::warning, "the application is gone, and the replicas may lack its commits",
              {{"reason", shipped.error().message}});
         app_gone_at_ = boot_now() + kShipPatience;
-        if (is_async && voters_.config.lag_max_on_failover == 0) return;
+        if (failover::protects_unlogged_commits(voters_.config))
+            return host_->show_unshipped(shipped.error().message);
     }
     app_gone_at_.reset();
     host_->post(failover::event::AppGone{});

@@ -148,6 +148,13 @@ void CaptureLoop::stop() {
     detach();
 }
 
+// Reads in the order in which a commit moves. A file of the backlog is pending without a time.
+bool CaptureLoop::log_lacks_commits() const {
+    const ControlGroup& group = control_->group;
+    const bool is_unpacked = group.pending > group.problems || group.pending_since_ns != 0;
+    return is_unpacked || !caught_up_.load();
+}
+
 uint64_t CaptureLoop::request_barrier() {
     uint64_t number = barriers_asked_.fetch_add(1) + 1;
     wake();
@@ -362,6 +369,7 @@ bool CaptureLoop::poll() {
     if (control_->at_rest.load(std::memory_order_relaxed) != 0) publish_attached();
     Lsn before = capturer_->captured();
     Lsn committed = capturer_->committed();
+    caught_up_.store(false);
     auto progress = capturer_->poll();
     std::string problem;
     bool captured = false;
@@ -387,6 +395,7 @@ bool CaptureLoop::poll() {
     set_failing();
     if (auto maintained = capturer_->maintain_wal(); !maintained && problem.empty())
         problem = maintained.error().message;
+    caught_up_.store(progress && capturer_->took_visible());
     // The next poll() counts what maintain_wal() captured, but it is shipped now.
     captured = capturer_->captured() != before || capturer_->committed() != committed;
     publish_problem(problem);

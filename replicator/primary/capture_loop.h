@@ -74,6 +74,8 @@ class CaptureLoop {
     // Call instead of start() if the database is read-only. Every barrier then counts as passed.
     void expect_no_commits() { view_.barriers_done.store(UINT64_MAX); }
     const CaptureView& view() const { return view_; }
+    // See failover::LogState. Any thread; never waits. Read the log's end afterwards.
+    bool log_lacks_commits() const;
     void set_needed(Lsn lsn) { view_.needed_lsn.store(lsn.value, std::memory_order_relaxed); }
     // The verifier needs the log from here on, too.
     void set_verifier_needs(Lsn lsn) { view_.verifier_lsn.store(lsn.value); }
@@ -198,6 +200,8 @@ class CaptureLoop {
     int readers_waiting_ = 0;
     Instant read_since_;                // file_use_ has had readers since then, if it has any
     std::condition_variable attached_;  // also notified at the stop
+    // The last look took every visible commit. False during a look, which may hang.
+    std::atomic<bool> caught_up_{false};
     std::atomic<bool> at_rest_{false};
     std::atomic<bool> keeps_open_{false};
     std::atomic<bool> stopping_{false};

@@ -185,6 +185,7 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     control_->at_rest.store(1, std::memory_order_seq_cst);
     const Use found = needs_engine() ? Use::others : release(somebody_waits);
     if (found == Use::none) {
+        caught_up_.store(true);
         rest_not_before_ = {};
     } else if (capturer_) {
         publish_attached();
@@ -354,6 +355,7 @@ void CaptureLoop::attach_if_wanted() {
     maintain();
     if (control_->durable_lsn.load() < log_.end().position.lsn.value) begin_sync();
     if (!is_wanted()) return;
+    caught_up_.store(false);
     let_program_build_index(options_.layout.db, file_lock_);
     Status attached = refuse_another_name();
     if (attached) attached = attach({.switch_to_wal = true, .busy_timeout_ms = kBusyTimeoutMs});

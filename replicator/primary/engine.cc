@@ -528,12 +528,12 @@ bool Engine::lost_sync() const {
 }
 
 uint64_t Engine::members_kept() const { return state_->ship->members_kept(); }
-
 LogPoint Engine::log_end() const { return state_->log->end(); }
 
 failover::LogState Engine::log_state() const {
     const Lsn durable{state_->control->durable_lsn.load(std::memory_order_acquire)};
     failover::LogState log;
+    log.lacks_commits = state_->capture && state_->capture->log_lacks_commits();
     log.end = state_->log->end();
     log.durable = std::min(durable, log.end.position.lsn);
     log.applied = log.end.position.lsn;

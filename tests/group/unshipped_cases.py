@@ -1,6 +1,6 @@
 """A primary ends its epoch while its files have asynchronous commits that its log lacks."""
 from groups import *
-from release_cases import epoch
+from release_cases import application, epoch
 from voter_cases import elect, restart_with
 
 
@@ -50,3 +50,77 @@ def unshipped_commits_outlast_the_full_disk_of_a_paused_primary(lab):
             logs('a', 'gives its primacy up')
         eventually(lambda: epoch(lab, 'b') > before)
     shows('b/x.db', 1), shows('a/x.db', 1)
+
+
+def elect_without_loss(lab, **settings):
+    elect(lab, 'abc', 'async', max_lag_on_failover='off', **settings), lab.streams('a', 2)
+
+
+def elects_nobody(lab, replica):
+    """The replica says this only after a whole lease without a promise."""
+    eventually(lambda: 'no primary is known' in lab.problems(replica), 'nobody is elected')
+
+
+@case
+def unshipped_commits_on_a_full_disk_prevent_a_failover_without_loss(lab):
+    lab.small_disk('a'), elect_without_loss(lab)
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)')
+        with full_disk('a'):
+            elects_nobody(lab, 'b'), eventually(lambda: 'make room or repair' in lab.problems('a'))
+    shows('b/x.db', 1), eventually(lambda: 'lets no replica' not in lab.problems('a'))
+
+
+@case
+def unshipped_commits_in_the_wal_of_a_full_disk_prevent_a_failover_without_loss(lab):
+    lab.small_disk('a'), create('a/x.db'), lab.must('init', 'a/x.db')
+    for node in 'bc':
+        os.mkdir(node), lab.serve(node, '--db', node + '/x.db'), lab.add('a/x.db', node)
+    lab.serve('a', '--db', 'a/x.db', *AUTOMATIC, '--max-lag-on-failover', 'off')
+    eventually(lambda: (lab.must('status', 'a/x.db')['failover'] or {}).get('gate') == 'open'), shows('b/x.db'), shows('c/x.db')
+    with stock('a/x.db') as db:
+        db.executescript('BEGIN; INSERT INTO ballast VALUES(zeroblob(30000000)); ROLLBACK')  # room in the WAL
+        db.executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(20000000)); INSERT INTO t VALUES(1)')
+        with full_disk('a'):
+            db.execute('COMMIT'), elects_nobody(lab, 'b/x.db')
+        shows('b/x.db', 1)
+
+
+@case
+def unshipped_commits_outlast_a_disk_that_hangs(lab):
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        elect_without_loss(lab)
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)'), os.symlink('a/.group-tanist/canary', 'hangs')
+        elects_nobody(lab, 'b'), os.remove('hangs')
+        assert lab.leader() == 'a'
+    shows('b/x.db', 1)
+
+
+@case
+def a_full_disk_without_unshipped_commits_fails_over_without_loss(lab):
+    lab.small_disk('a'), elect_without_loss(lab)
+    with full_disk('a'):
+        eventually(lambda: lab.leader() != 'a')
+
+
+@case
+def unshipped_commits_of_a_locked_file_count_in_the_vote_after_a_restart(lab):
+    lab.small_disk('a'), elect_without_loss(lab), lab.kill('a', 'c')
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)')
+        lab.start('a'), eventually(lambda: lab.databases('a')['with_problem'])
+        with full_disk('a'):
+            eventually(lambda: not lab.must('status', 'a')['failover']['eligible']), lab.start('c')
+            elects_nobody(lab, 'c'), eventually(lambda: 'make room or repair' in lab.problems('a'))
+    shows('b/x.db', 1)
+
+
+@case
+def unshipped_commits_that_withhold_a_release_show_in_the_status(lab):
+    elect_without_loss(lab, on_app_exit='release'), create('a/y.db'), shows('b/y.db')
+    with stock('a/y.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)'), application(lab, 'a').close()
+        eventually(lambda: 'its application is gone' in lab.problems('a'), seconds=3 * PATIENCE)
+        back = application(lab, 'a')
+    eventually(lambda: 'its application is gone' not in lab.problems('a')), back.close()

@@ -24,6 +24,32 @@ struct Three : ClusterFixture {
     int other(int than) const { return (than + 1) % 3; }
 };
 
+// The same with k = 0.
+struct Asynchronous : ClusterFixture {
+    struct Fault {
+        bool writable, lacks_commits;
+    };
+    int old = -1;
+    explicit Asynchronous(uint64_t lag_max = 0) {
+        Config with = config_of(3, 0, 0);
+        with.lag_max_on_failover = lag_max;
+        make(with);
+        run(1s);
+        old = primary();
+    }
+    // The primary's disk makes no progress in this time.
+    void fail_disk(Fault fault, Nanos time) {
+        LogState& log = logs.at(static_cast<size_t>(old));
+        log.writable = fault.writable;
+        log.lacks_commits = fault.lacks_commits;
+        step(old, event::LogMoved{log});
+        for (const Instant end = now + time; now < end; now = now + 10ms) {
+            for (int i = 0; i < 3; ++i)
+                step(i, i == old ? Event(event::Tick{}) : Event(event::Progress{}));
+        }
+    }
+};
+
 }  // namespace
 
 TEST_CASE_FIXTURE(Three, "node: a new group elects one primary, and it opens") {
@@ -261,6 +287,32 @@ TEST_CASE_FIXTURE(Three, "node: a log that cannot be written is kept where nobod
     CHECK(node(old).leader().active());
 }
 
+TEST_CASE_FIXTURE(Asynchronous, "node: a full disk elects nobody until the log has all commits") {
+    fail_disk({.writable = false, .lacks_commits = true}, 10s);
+    CHECK(node(old).view().withholds_release);
+    CHECK(primary() == old);
+    CHECK(!is_open(old));
+    fail_disk({.writable = false, .lacks_commits = false}, 1s);
+    CHECK(primary() != old);
+    CHECK(primary() >= 0);
+}
+
+TEST_CASE_FIXTURE(Asynchronous, "node: a disk that hangs ends the lease, and the epoch goes on") {
+    const Epoch before = node(old).leader().epoch();
+    fail_disk({.writable = true, .lacks_commits = false}, 10s);
+    CHECK(!is_open(old));
+    run(1s);
+    CHECK(is_open(old));
+    CHECK(node(old).leader().epoch() == before);
+}
+
+TEST_CASE("node: if a loss is allowed, commits that the log lacks delay no release") {
+    Asynchronous cluster(1000);
+    cluster.fail_disk({.writable = false, .lacks_commits = true}, 200ms);
+    CHECK(cluster.primary() != cluster.old);
+    CHECK(cluster.primary() >= 0);
+}
+
 TEST_CASE_FIXTURE(Three, "node: on_app_exit = keep, the lease stays") {
     step(old, event::AppGone{});
     CHECK(is_open(old));
@@ -379,4 +431,16 @@ TEST_CASE("node: a new epoch outranks a degrade that only the witness may have s
     cluster.run(1s);
     const Voter& replica = cluster.node(1 - cluster.primary()).voter();
     CHECK(replica.hard_state().policy.id.epoch == replica.promised());
+}
+
+TEST_CASE_FIXTURE(VoterFixture, "voter: lossy, unlogged commits count while it can lead itself") {
+    config = config_of(3, 0, 0);
+    config.lag_max_on_failover = 5;
+    restart();
+    node_context.log.lacks_commits = true;
+    ask(2, 1);
+    CHECK(refused() == RefuseReason::log);
+    node_context.log.writable = false;
+    ask(2, 1);
+    CHECK(granted());
 }
