@@ -125,6 +125,7 @@ void CaptureLoop::stop() {
         if (!attached) detach();
     }
     if (!capturer_) return;
+    poll_pause_ = {};  // no later try comes
     while (poll()) {
     }
     const bool in_use = is_in_use();
@@ -370,7 +371,7 @@ bool CaptureLoop::poll() {
     Lsn before = capturer_->captured();
     Lsn committed = capturer_->committed();
     caught_up_.store(false);
-    auto progress = capturer_->poll();
+    auto progress = poll_pause_.run([&] { return capturer_->poll(); });
     std::string problem;
     bool captured = false;
     if (progress) {

@@ -22,6 +22,7 @@
 
 #include "replicator/base/rate_limit.h"
 #include "replicator/config/settings.h"
+#include "replicator/os/full_disk_pause.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/local/log_syncer.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
@@ -197,6 +198,7 @@ class CaptureLoop {
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;
+    FullDiskPause poll_pause_;
     int readers_waiting_ = 0;
     Instant read_since_;                // file_use_ has had readers since then, if it has any
     std::condition_variable attached_;  // also notified at the stop

@@ -330,6 +330,7 @@ void ApplyLoop::run() {
     end_sync();
     begin_turn();
     if (applier_ && shared_.promoted.load()) maintain_database(true);
+    apply_pause_ = {};  // no later try comes
     apply_what_is_due();
     unpacker_.reset();
     // Writers wait for a promotion, and its engine goes on in this WAL.
@@ -350,9 +351,10 @@ void ApplyLoop::maintain(bool idle) {
     const bool rereads = bad_blocks_.is_failing(kCheckpoint);  // only settle() is sure to do that
     if (has_bad_block_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
     maintained_at_ = now;
-    if (auto maintained =
-            idle || rereads ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
-        !maintained) {
+    Status maintained = maintain_pause_.run([&] {
+        return idle || rereads ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
+    });
+    if (!maintained) {
         if (maintained.error().code == Errc::busy) return;
         const bool is_lost = maintained.error().code == Errc::corrupt && intent_.fsync_failed();
         tries_with_loss_ = is_lost ? tries_with_loss_ + 1 : 0;
@@ -440,10 +442,11 @@ void ApplyLoop::apply_what_is_due() {
     if (waits_for_readers()) return;
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
     // end.
-    auto outcome = applier_->apply(*reader_, target, [&] {
+    const auto goes_on = [&] {
         publish_applied();
         return shared_.held.load() == held && !waits_for_readers();
-    });
+    };
+    auto outcome = apply_pause_.run([&] { return applier_->apply(*reader_, target, goes_on); });
     if (!outcome) return apply_failed(outcome.error(), target);
     if (retry_) shared_.control.set_problem("");
     shared_.damaged.store(false);

@@ -10,6 +10,7 @@
 #include "replicator/base/bad_blocks.h"
 #include "replicator/base/rate_limit.h"
 #include "replicator/group/unpacker.h"
+#include "replicator/os/full_disk_pause.h"
 #include "replicator/process/progress.h"
 #include "replicator/replica/apply_delay.h"
 #include "replicator/replica/outside_writes.h"
@@ -101,10 +102,12 @@ class ApplyLoop {
     LogPoint saved_at_;               // by save_former_state()
     bool hold_stopped_sync_ = false;  // the problem says so
     bool retry_ = false;              // the last apply failed, but may succeed later
-    bool polls_readers_ = false;      // this turn has left records for waits_for_readers()
-    bool maintain_failed_ = false;    // the last maintain() or settle() failed
-    uint64_t publications_ = 0;       // calls of publish_applied()
-    int tries_with_loss_ = 0;         // repairs in a row that missed a frame
+    FullDiskPause apply_pause_;
+    FullDiskPause maintain_pause_;
+    bool polls_readers_ = false;    // this turn has left records for waits_for_readers()
+    bool maintain_failed_ = false;  // the last maintain() or settle() failed
+    uint64_t publications_ = 0;     // calls of publish_applied()
+    int tries_with_loss_ = 0;       // repairs in a row that missed a frame
     BadBlocks bad_blocks_;
     bool has_bad_block_ = false;  // the next sync replaces the file
     int asks_in_flight_ = 0;

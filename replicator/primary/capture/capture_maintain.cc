@@ -70,7 +70,7 @@ Status Capturer::State::maintain_wal() {
         return ok_status();
     }
     if (!pin.held() || !caught_up) return ok_status();
-    if (long_wal) TANIST_TRY(restart_when_due(now));
+    if (long_wal) TANIST_TRY(restart_pause.run([&] { return restart_when_due(now); }));
     if (unmarked) TANIST_TRY(mark_change_when_quiet(now));
     return ok_status();
 }

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "replicator/os/full_disk_pause.h"
 #include "replicator/primary/capture/capture_rule.h"
 #include "replicator/primary/capture/capturer.h"
 #include "replicator/primary/capture/clean_stop.h"
@@ -286,6 +287,7 @@ struct Capturer::State {
     Nanos write_back_took = std::chrono::milliseconds(50);
     Instant restart_not_before;
     Nanos restart_backoff{0};
+    FullDiskPause restart_pause;
     Instant mark_not_before;
 };
 
