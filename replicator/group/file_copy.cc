@@ -109,6 +109,14 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
     return outdates;
 }
 
+// Without this, each try would fill the disk, on which the other databases commit.
+Status check_room(const std::string& work, uint64_t bytes, const std::string& folder) {
+    const Result<uint64_t> room = free_bytes(folder);
+    if (!room || *room >= bytes) return ok_status();
+    return Error{Errc::no_space,
+                 work + " needs " + size_text(bytes) + "; make room on the disk of " + folder};
+}
+
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
     const size_t page_bytes = packed.page_bytes;
     Bytes images;
@@ -304,11 +312,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
 
 Status FileCopy::save(FileView& view, const std::string& folder) {
     const std::string path = TANIST_TRY(dated_path(folder, name_));
-    // Each try would fill the disk, on which the other databases commit.
-    if (const Result<uint64_t> room = free_bytes(folder); room && *room < view.bytes()) {
-        return Error{Errc::no_space, "saving " + path_ + " needs " + size_text(view.bytes()) +
-                                         "; make room on the disk of " + layout_.directory};
-    }
+    TANIST_TRY(check_room("saving " + path_, view.bytes(), layout_.directory));
     PageList all;
     add_range(all, 0, view.pages());
     TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
@@ -449,6 +453,7 @@ void FileCopy::close() {
 
 Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     known_ = {.place = {}, .life = packed.life};
+    TANIST_TRY(check_room(path_, uint64_t{packed.pages} * packed.page_bytes, directory_of(path_)));
     // A reader that came too early has made an empty file. If that were replaced, the reader would
     // delete the new file's WAL, as SQLite does beside an empty database.
     const auto is_empty = [&] {
