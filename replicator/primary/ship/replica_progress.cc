@@ -338,10 +338,8 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     }
     if (of_sync != syncs) return;
     // Only a session that works resets the back-off, not one that was merely welcomed: a replica
-    // with a full disk welcomes and then refuses.
-    if (ack.received > received || now - started >= limits::kReconnectMax) {
-        backoff = limits::kReconnectMin;
-    }
+    // with a full disk welcomes, acknowledges the base of a sync, and then refuses.
+    if (now - started >= limits::kReconnectMax) backoff = limits::kReconnectMin;
     // While the replica follows, its positions only grow: an old acknowledgement takes nothing
     // back.
     const bool follows = phase == Phase::streaming;
@@ -368,6 +366,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     if (phase == Phase::streaming && (received != was[0] || !follows)) {
         credit_at_received = credit;
         broken_transfers = 0;
+        backoff = limits::kReconnectMin;
     }
     if (changed && phase == Phase::streaming) {
         emit(output::Acknowledged{received, durable, applied, ack.late});

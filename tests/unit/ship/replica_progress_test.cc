@@ -205,6 +205,23 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture,
     CHECK(progress.view().state == PeerState::streaming);
 }
 
+TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: a sync that fails lengthens the pause, too") {
+    for (int i = 0; i < 4; ++i) {
+        syncs = 0;
+        connect();
+        welcome(4, Chain{{4}});
+        step(ev::HistoryLookedUp{Lsn(4), std::nullopt});
+        SyncBegin begin;
+        begin.base = log.end.position;
+        step(ev::SyncSourceReady{begin});
+        syncs = action<act::Send>()->message.envelope.offset;
+        ack(10, 10);
+        receive(Refuse{RefuseCode::storage, "the disk is full"});
+        CHECK(progress.deadline() - now >= limits::kReconnectMin * (1 << i) / 2);
+        now = progress.deadline();
+    }
+}
+
 TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: an ordered sync begins while it streams") {
     stream();
     step(ev::SyncOrdered{"by an operator"});
