@@ -300,26 +300,13 @@ Result<bool> WalWriter::can_restart() {
     return true;
 }
 
-Result<uint32_t> WalWriter::frames_to_write_back() {
-    const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
-    const WalCheckpointInfo info = TANIST_TRY(handle_.checkpoint_info());
-    uint32_t last = header ? header->max_frame : 0;
-    for (int mark = 0; mark < kReadMarks; ++mark) {
-        if (info.read_mark[mark] >= last) continue;
-        if (handle_.lock(lock_read(mark), 1, true))
-            handle_.unlock(lock_read(mark), 1, true);
-        else
-            last = info.read_mark[mark];
-    }
-    return last - std::min(last, info.backfilled);
-}
-
 Status WalWriter::checkpoint_if_longer_than(uint32_t frames) {
     const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
     const WalCheckpointInfo info = TANIST_TRY(handle_.checkpoint_info());
     if (!header.has_value() || header->max_frame < info.backfilled + uint64_t{frames}) {
         return ok_status();
     }
+    if (TANIST_TRY(handle_.is_wal_kept_by_reader())) return ok_status();
     Result<SqliteHandle::Checkpointed> done = checkpoints_.checkpoint_passive();
     if (!done && done.error().code != Errc::busy) return std::move(done).error();
     return ok_status();

@@ -84,8 +84,6 @@ class WalWriter {
     Status commit_under_lock(PageSource& pages, Synchronous sync);
     // Runs a passive checkpoint if the WAL has at least `frames` frames to write back.
     Status checkpoint_if_longer_than(uint32_t frames);
-    // The frames that a passive checkpoint would copy now, beside the present readers.
-    Result<uint32_t> frames_to_write_back();
     // One step of `wait`, with the owner's passive `checkpoint`. True: the next commit should wait.
     // If `checkpoint` returns false, the wait ends. A lasting error returns at a later commit.
     bool waits_for_readers(RestartWait& wait, Nanos longest,

@@ -410,7 +410,7 @@ uint64_t FileCopy::wal_backlog_bytes() const {
 }
 
 uint64_t FileCopy::bytes_to_write_back() {
-    const Result<uint32_t> frames = WalWriter(*handle_, *handle_).frames_to_write_back();
+    const Result<uint32_t> frames = handle_->frames_to_write_back();
     return frames ? uint64_t{*frames} * known_.place.wal.page_bytes : 0;
 }
 

@@ -307,6 +307,28 @@ Result<WalCheckpointInfo> SqliteHandle::checkpoint_info() {
     return read_checkpoint_info(memory);
 }
 
+Result<bool> SqliteHandle::is_wal_kept_by_reader() {
+    constexpr uint64_t kLongBacklogFrames = 4000;
+    const std::optional<WalIndexHeader> now = TANIST_TRY(header());
+    const WalCheckpointInfo info = TANIST_TRY(checkpoint_info());
+    if (!now || now->max_frame <= info.backfilled + kLongBacklogFrames) return false;
+    return TANIST_TRY(frames_to_write_back()) == 0;
+}
+
+Result<uint32_t> SqliteHandle::frames_to_write_back() {
+    const std::optional<WalIndexHeader> now = TANIST_TRY(header());
+    const WalCheckpointInfo info = TANIST_TRY(checkpoint_info());
+    uint32_t last = now ? now->max_frame : 0;
+    for (int mark = 0; mark < kReadMarks; ++mark) {
+        if (info.read_mark[mark] >= last) continue;
+        if (lock(lock_read(mark), 1, true))
+            unlock(lock_read(mark), 1, true);
+        else
+            last = info.read_mark[mark];
+    }
+    return last - std::min(last, info.backfilled);
+}
+
 Result<size_t> SqliteHandle::read(sqlite3_file* file, uint64_t offset, MutableBytes out) {
     size_t done = 0;
     while (done < out.size()) {

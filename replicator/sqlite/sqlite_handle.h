@@ -82,6 +82,12 @@ class SqliteHandle {
 
     Result<std::optional<WalIndexHeader>> header();  // see read_wal_index_header()
     Result<WalCheckpointInfo> checkpoint_info();
+    // The frames that a passive checkpoint would copy now, beside the present readers.
+    // Requires: this handle holds no READ slot whose mark is in use.
+    Result<uint32_t> frames_to_write_back();
+    // True if many frames wait, and a reader lets a checkpoint copy none of them. SQLite would sort
+    // them all before it finds that out.
+    Result<bool> is_wal_kept_by_reader();
 
     // The database file. A short read is filled with zeros, as SQLite does; returns the bytes read.
     Result<size_t> read_db(uint64_t offset, MutableBytes out);

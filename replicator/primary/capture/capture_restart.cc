@@ -233,6 +233,7 @@ Result<bool> Capturer::State::restart(Nanos patience) {
         if (!taken || !*taken) return taken;
         checkpoint_held_since = now;
     }
+    if (TANIST_TRY(handle.is_wal_kept_by_reader())) return false;
     // If the file has another program's WAL, its frames would be written back as ours.
     Result<bool> ready = wal_file_is_known();
     if (!ready || !*ready) return ready;

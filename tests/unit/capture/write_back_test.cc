@@ -2,6 +2,7 @@
 #include <functional>
 #include <utility>
 
+#include "tests/support/eventually.h"
 #include "tests/unit/capture/capture_fixture.h"
 
 namespace tanist {
@@ -96,6 +97,19 @@ TEST_CASE("write_back: a restart refuses an open transaction only if the WAL kee
         while (before_read_slots) p.maintain();
         CHECK(app.try_run(insert(2)) == answer);
     }
+}
+
+TEST_CASE("write_back: no checkpoint begins while a reader keeps a long WAL") {
+    SlowDisk p;
+    Stock reader(p.path);
+    reader.run("PRAGMA wal_checkpoint; BEGIN; SELECT count(*) FROM t");
+    Stock(p.path).run(insert(1, "zeroblob(17000000)"));
+    (void)p.poll();
+    during_checkpoint = [] {};
+    p.maintain();
+    CHECK(bool(during_checkpoint));
+    reader.run("COMMIT");
+    CHECK(testing::eventually([&] { return p.maintain(), p.header().max_frame == 0; }));
 }
 
 // A writer syncs its frames before it shows them, and the file watch does not fire again then.
