@@ -418,7 +418,9 @@ void Handover::on(failover::action::StepDown& order) {
         return change_.resume();
     // The same if a group's files have commits that the pack lacks: a replica would revert them.
     const failover::Config& config = elections_.host()->list().config;
-    const bool keeps_commits = config.sync_k == 0 || elections_.host()->view().policy.paused;
+    const auto policy = elections_.host()->view().policy;
+    const bool is_degraded = policy.id != failover::PolicyId{} && policy.k == 0;
+    const bool keeps_commits = config.sync_k == 0 || is_degraded || policy.paused;
     if (keeps_commits && !hands_over && role_.engine() && node.role == Role::primary &&
         !role_.engine()->drain_files(config.timing.drain))
         return change_.resume();

@@ -124,3 +124,17 @@ def unshipped_commits_that_withhold_a_release_show_in_the_status(lab):
         eventually(lambda: 'its application is gone' in lab.problems('a'), seconds=3 * PATIENCE)
         back = application(lab, 'a')
     eventually(lambda: 'its application is gone' not in lab.problems('a')), back.close()
+
+
+@case
+def unshipped_commits_outlast_the_full_disk_of_a_degraded_primary(lab):
+    lab.small_disk('a'), elect(lab, 'abw', 'durable:1', on_timeout='degrade', ack_timeout='500ms'), lab.kill('b')
+    with contextlib.closing(lab.connect('a/x.db')) as db:
+        eventually(lambda: not failure(db, 'PRAGMA user_version=1'))
+    before = epoch(lab, 'a')
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)')
+        with full_disk('a'):
+            logs('a', 'gives its primacy up')
+        eventually(lambda: lab.must('status', 'w')['failover']['epoch'] > before)
+    lab.start('b'), shows('b/x.db', 1)
