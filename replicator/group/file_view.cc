@@ -187,6 +187,7 @@ Status FileView::read_wal_state() {
     if (place_.wal.max_frame == 0) return ok_status();
     page_bytes_ = TANIST_TRY(read_wal_header()).page_bytes;
     pages_ = place_.wal.db_pages;
+    if (const auto wal = stamp_of(path_ + "-wal")) place_.wal_identity = wal->identity();
     return ok_status();
 }
 

@@ -35,6 +35,7 @@ struct FilePlace {
     uint32_t backfill_attempted = 0;
     Instant seen;
     uint64_t index_id = 0;          // random, for each life of the wal-index; 0: unknown
+    int64_t wal_identity = 0;       // of the -wal, if it has commits; 0: unknown
     bool in_rollback_mode = false;  // false also if that is not known
 };
 

@@ -17,11 +17,13 @@ int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
 }
 
+bool continues_wal(const PackedFile& packed, const FilePlace& now) {
+    return wal_end_of(now) >> 32 == packed.wal_end >> 32 && wal_end_of(now) >= packed.wal_end;
+}
+
 // A WAL ends only after a checkpoint, and a checkpoint writes the file.
 bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
-    const bool continues =
-        wal_end_of(now) >> 32 == packed.wal_end >> 32 && wal_end_of(now) >= packed.wal_end;
-    return !continues && now.stamp_counts && packed.modified_ns != 0 &&
+    return !continues_wal(packed, now) && now.stamp_counts && packed.modified_ns != 0 &&
            packed.modified_ns == now.stamp.modified_ns && packed.identity == now.stamp.identity();
 }
 
@@ -100,6 +102,10 @@ Status PackJob::compare(Pack& pack, FileView& view) {
             is_other_ |= pgno == 1 && load_be32(&image[kChangeCountersAt[0]]) <
                                           load_be32(&packed[kChangeCountersAt[0]]);
             is_other_ |= is_touched_ && !view.was_read_from_wal(pgno);
+            // A WAL that has only grown has every page that SQLite has changed since.
+            differs_beneath_wal_ |= view.place().wal.max_frame != 0 &&
+                                    continues_wal(file_, view.place()) &&
+                                    !view.was_read_from_wal(pgno);
         }
         keep(pgno, base, image);
     }

@@ -45,6 +45,8 @@ class PackJob {
     bool is_new() const { return is_new_; }
     // The view is not known to continue the packed state.
     bool is_other() const { return is_other_; }
+    // The view mixes the packed state's WAL with the pages of another file.
+    bool has_former_wal() const { return is_other_ && differs_beneath_wal_; }
     bool is_long() const;  // more than one step is left
     size_t steps() const { return steps_; }
     bool has_changed() const { return !changed_.empty(); }
@@ -68,6 +70,7 @@ class PackJob {
     bool is_unwritten_ = false;
     bool is_touched_ = false;  // beside its WAL: by a foreign write, or only by chmod or touch
     bool is_other_ = false;
+    bool differs_beneath_wal_ = false;
     bool is_awaited_ = false;
     bool is_tidy_ = false;
     bool has_staged_ = false;

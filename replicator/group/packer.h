@@ -69,8 +69,9 @@ class Packer {
         Suspects suspects;      // of the last long job, until a job has ended
         PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
         Instant due;
-        bool changed = false;      // since the last look
-        bool overwritten = false;  // not by SQLite, since the last job
+        bool changed = false;         // since the last look
+        bool overwritten = false;     // not by SQLite, since the last job
+        bool has_former_wal = false;  // that was reported, since the last job
         Instant changed_at;
         Instant pending_since;  // zero: the pack has every change that was reported
         int64_t saved_tag = 0;  // see save_lost()

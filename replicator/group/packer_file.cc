@@ -78,6 +78,29 @@ void report_checksums(Control& control, FileView& view, const std::string& name)
         control.set_notice(checksums_at_risk(name));
 }
 
+// True if another file has taken the path, and the known file's WAL is still there. A WAL that was
+// copied with its database has the same salts, but another identity.
+bool is_beside_former_wal(const std::string& path, const FilePlace& known) {
+    const Result<FileStamp> file = stamp_of(path);
+    const Result<FileStamp> wal = stamp_of(path + "-wal");
+    if (!file || !wal || file->identity() == known.stamp.identity() ||
+        wal->identity() != known.wal_identity)
+        return false;
+    const Result<File> opened = File::open_unchecked(path + "-wal", File::Mode::read);
+    uint8_t bytes[kWalHeaderBytes];
+    if (!opened || !opened->read_exactly_at(0, bytes)) return false;
+    const Result<WalHeader> header = decode_wal_header(bytes);
+    return header && header->salt == known.wal.salt;
+}
+
+void report_former_wal(Control& control, const std::string& name) {
+    const std::string sentence = name +
+                                 " was replaced beside its former -wal; if SQLite joins both, the "
+                                 "file may be damaged on every node, and must be restored again";
+    note(NoteLevel::error, "a database may be damaged", {{"reason", sentence}});
+    control.set_notice(sentence, Topic::loss);
+}
+
 }  // namespace
 
 Status Packer::advance(const std::string& name, Work& work) {
@@ -193,6 +216,17 @@ Status Packer::refresh(const std::string& name, Work& work) {
     if (!belongs && path_exists(layout_.path_of(name))) return belongs;
     FileView& view = work.view;
     const Instant now = boot_now();
+    // A recovery would write that WAL into the new file. A program may do so at any time, and
+    // leave no trace. So the notice comes first, and outlasts the problem.
+    if (work.failing_since.ns != 0 && !view.recovers() &&
+        is_beside_former_wal(view.path(), ledger_.get(name).place)) {
+        if (now - work.failing_since >= kRecoverAfter && !std::exchange(work.has_former_wal, true))
+            report_former_wal(control_, name);
+        if (!view.refresh() && view.is_left_over())
+            return corrupt(
+                view.path() +
+                "-wal is of the former file; move it away before a program opens the database");
+    }
     const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
     const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
     const bool starves = busy_for >= (view.is_left_over() ? kRecoverAfter : kPinAfter);
@@ -321,6 +355,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
     ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life});
     if (job.reads_page_1() || before.place.seen < started_) report_checksums(control_, view, name);
+    if (!std::exchange(work.has_former_wal, false) && job.has_former_wal())
+        report_former_wal(control_, name);
     // tidy() may have passed the file over during a job of several steps.
     if (job.file().merging || job.steps() > 1) untidy_.insert(job.file().id);
     if (job.replaced() != 0) untidy_.insert(job.replaced());

@@ -64,3 +64,52 @@ def a_file_that_is_copied_in_before_the_first_statement_keeps_its_tables(lab):
     create(A, 1), shutil.copy(A, 'other'), run('other', 'CREATE TABLE u(v)'), lab.cluster()
     db = lab.connect(A)
     copy_over(A), db.execute('INSERT INTO u VALUES(1)'), db.close(), become_equal('a', 'b')
+
+
+FORMER_WAL = 'x.db was replaced beside its former -wal'
+
+
+def open_in_a_group(lab):
+    create(A, 1), create('other', 7), run('other', 'INSERT INTO ballast VALUES(7)'), lab.cluster()
+    insert(db := lab.waiting(A, 'applied:1'), 2)
+    return db
+
+
+def notice(lab):
+    return lab.must('status', 'a')['notice']
+
+
+@case
+def a_group_joins_no_former_wal_to_a_file_that_was_moved_in(lab):
+    db = open_in_a_group(lab)
+    os.rename('other', A), db.close(), eventually(lambda: 'is of the former file' in str(lab.databases('a')))
+    os.remove(A + '-wal'), shows(B, 7), shows(A, 7)
+
+
+@case
+def a_groups_notice_of_a_former_wal_outlasts_that_wal(lab):
+    db = open_in_a_group(lab)
+    os.rename('other', A), eventually(lambda: FORMER_WAL in notice(lab)), db.close(), become_equal('a', 'b')
+    assert FORMER_WAL in notice(lab)
+
+
+@case
+def a_group_reports_the_former_wal_of_a_file_that_was_copied_in(lab):
+    with contextlib.closing(open_in_a_group(lab)):
+        copy_over(A), eventually(lambda: FORMER_WAL in notice(lab))
+
+
+@case
+def a_groups_new_daemon_reports_a_former_wal(lab):
+    db = open_in_a_group(lab)
+    lab.kill('a'), os.rename('other', A), db.close(), lab.start('a'), eventually(lambda: FORMER_WAL in notice(lab))
+
+
+@case
+def a_wal_that_is_copied_with_its_database_is_no_former_wal(lab):
+    db = open_in_a_group(lab)
+    lab.nodes['a'].send_signal(signal.SIGSTOP), db.execute("PRAGMA tanist_ack='async'"), insert(db, 3)
+    for path in A, A + '-wal':
+        shutil.copy(path, 'copy'), os.rename('copy', path)
+    db.close(), lab.nodes['a'].send_signal(signal.SIGCONT), shows(B, 1, 2, 3)
+    assert not notice(lab)
