@@ -109,3 +109,13 @@ def no_voters_are_founded_during_a_pause(lab):
 def a_fenced_group_hands_over(lab):
     elect(lab, 'abc', 'async'), run('a/x.db', 'INSERT INTO t VALUES(1)'), lab.must('fence', 'a')
     lab.must('switchover', 'a', '--to', 'b'), insert(lab.connect('b/x.db'), 2), shows('a/x.db', 1, 2)
+
+
+@case
+def a_fenced_voter_that_returns_has_no_diverged_commit(lab):
+    elect(lab, 'abc', 'durable:1'), lab.must('fence', 'a')
+    end = lab.must('status', 'a')['log']['end']
+    eventually(lambda: all(lab.must('status', node)['log']['durable'] >= end for node in 'bc')), lab.kill('a')
+    other = lab.leader()
+    lab.start('a'), lab.streams(other, 2)
+    assert 'diverged' not in open('a.log').read()

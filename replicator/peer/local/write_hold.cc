@@ -77,6 +77,8 @@ Status WriteHold::sync() {
 
 Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {
     auto hold = TANIST_TRY(WriteHold::take(api, db, patience));
+    // A second mark would be a commit that a successor lacks.
+    if (TANIST_TRY(hold.is_marked())) return ok_status();
     auto marked = TANIST_TRY(hold.set_writable(false));
     if (!marked) {
         note(NoteLevel::warning,
