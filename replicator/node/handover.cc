@@ -414,8 +414,7 @@ void Handover::on(failover::action::StepDown& order) {
     // A replica has no fence, and this node may be elected again. So it keeps its role as after a
     // restart, until the token of another node comes. No acknowledgement counts meanwhile.
     const NodeFile& node = role_.file();
-    if (node.role == Role::fenced && node.superseded_by.value == 0 && !node.behind)
-        return change_.resume();
+    if (change_.is_fenced_by_operator()) return change_.resume();
     // The same if a group's files have commits that the pack lacks: a replica would revert them.
     const failover::Config& config = elections_.host()->list().config;
     const auto policy = elections_.host()->view().policy;

@@ -119,3 +119,16 @@ def a_fenced_voter_that_returns_has_no_diverged_commit(lab):
     other = lab.leader()
     lab.start('a'), lab.streams(other, 2)
     assert 'diverged' not in open('a.log').read()
+
+
+@case
+def a_fence_during_a_retried_demotion_outlasts_the_next_election(lab):
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        elect(lab, 'abc', 'durable:1'), (before := epoch(lab, 'a')), lab.kill('b', 'c')
+    with lab.write_lock('a/.group'):
+        os.symlink('canary', 'hang'), eventually(lambda: 'gives its primacy up' in open('a.log').read()), os.remove('hang')
+        eventually(lambda: 'cannot become a replica yet' in open('a.log').read())
+        fence = beside(lab.tanist, 'fence', 'a')
+        eventually(lambda: 'fenced' in open('a/.group-tanist/node').read())
+    fence.result(), lab.start('b', '--nofailover', 'true'), eventually(lambda: epoch(lab, 'a') > before), lab.leader()
+    assert lab.must('status', 'a')['role'] == 'fenced' and is_read_only('a/x.db')

@@ -118,7 +118,9 @@ void RoleChange::maintain() {
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
-    if (demotion_due_ && role_.engine()) give_way("it is no longer the holder of its epoch");
+    // A replica has no fence, and may be elected. So an operator's fence defers the demotion.
+    if (demotion_due_ && role_.engine() && !is_fenced_by_operator())
+        give_way("it is no longer the holder of its epoch");
 }
 
 // Completes an interrupted promotion whose node file already says "primary". If the database is
@@ -222,6 +224,11 @@ void RoleChange::forget_unwritten_fence() {
 
 bool RoleChange::is_fenced() const {
     return role_.file().role != Role::primary || unwritten_fence_ == role_.file().epoch;
+}
+
+bool RoleChange::is_fenced_by_operator() const {
+    const NodeFile& node = role_.file();
+    return node.role == Role::fenced && node.superseded_by.value == 0 && !node.behind;
 }
 
 Status RoleChange::unfence(const std::string& who, bool force) {

@@ -32,7 +32,8 @@ class RoleChange {
     Result<Fenced> fence(const std::string& who, bool awaits_session = true);
     // `force`: also if a silent member may have been promoted.
     Status unfence(const std::string& who, bool force);
-    bool is_fenced() const;  // false: unfence() has nothing to do
+    bool is_fenced() const;              // false: unfence() has nothing to do
+    bool is_fenced_by_operator() const;  // and no successor is known
 
     // A node of this cluster has a higher epoch. Becomes a replica.
     void supersede(const Superseded& news);
