@@ -43,10 +43,11 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
 Json degrade(const Site& site, const RunningRole& role, bool ordered) {
     if (role.engine() == nullptr) return failure(not_the_primary(site));
     // An operator's degrade does not count for the barrier, or for the lease.
-    if (ordered && lease_gate(*site.control, boot_now()) == LeaseGate::closed) {
-        return failure(refused(
-            "the voters allow no writes here, so a degrade cannot help; see: tanist status " +
-            site.layout.argument()));
+    if (ordered && lease_gate(*site.control, boot_now()) != LeaseGate::open) {
+        return failure(
+            refused("the voters allow no writes here just now, so a degrade cannot help; see: "
+                    "tanist status " +
+                    site.layout.argument()));
     }
     if (!ordered) {
         site.control->order.store({});

@@ -89,7 +89,7 @@ def an_applications_connection_from_before_the_promotion_counts(lab):
 @case
 def a_degrade_is_refused_if_the_voters_allow_no_writes(lab):
     elect(lab, 'abw', 'durable:1'), lab.kill('a', 'b'), lab.start('a')
-    eventually(lambda: 'cannot help' in str(lab.tanist('degrade', 'a')))
+    assert 'cannot help' in str(lab.tanist('degrade', 'a'))
 
 
 @case
