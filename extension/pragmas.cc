@@ -128,7 +128,10 @@ Result<std::string> position_text(DatabaseFile& file) {
     }
     if (!file.in_group()) return captured_position(file);
     file.ensure_engine();
-    const std::optional<Lsn> lsn = file.ask_packer(false).await(file.control, kPositionPatience);
+    PackQuestion question(
+        file.layout, file.control, file.wake_pipe,
+        {.name = file.name_in_group, .inode = file.id.inode, .is_for_position = true});
+    const std::optional<Lsn> lsn = question.await(file.control, kPositionPatience);
     if (!lsn && file.role() == Role::replica) return position_text(file);
     if (!lsn && file.engine_answers())
         return Error{Errc::unreachable,

@@ -196,6 +196,12 @@ bool Packer::listen() {
     const std::vector<PackRequest> requests = take_requests(requests_);
     for (const PackRequest& request : requests) {
         if (!watch_.patterns().match(request.name)) continue;
+        // No round answers behind a closed gate. The fence has packed each file without a problem.
+        if (gate_ == Gate::closed && request.is_for_position &&
+            !ledger_.problems().contains(request.name)) {
+            if (const auto lsn = capture_(true)) answer_requests(control_, {request.ticket}, *lsn);
+            continue;
+        }
         Work& work = touch(request.name);
         if (request.release && work.view.is_kept() && work.view.has_other_users()) {
             tickets_.push_back(request.ticket);

@@ -15,8 +15,9 @@ namespace tanist {
 
 struct PackRequest {
     std::string name;
-    uint64_t inode = 0;    // if another file has the name, there is no answer
-    bool release = false;  // answer when the file is settled and the engine has closed it
+    uint64_t inode = 0;            // if another file has the name, there is no answer
+    bool release = false;          // answer when the file is settled and the engine has closed it
+    bool is_for_position = false;  // the answer confirms no commit, so a fenced group gives it, too
     uint32_t ticket = 0;
 };
 

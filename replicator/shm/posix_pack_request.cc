@@ -31,6 +31,7 @@ void PackQuestion::send() {
     ByteWriter out(bytes);
     out.fields(request_.ticket, request_.inode, request_.release);
     out.text(request_.name);
+    out.fields(request_.is_for_position);  // an earlier version sends a zero here
     bytes.resize(kRequestBytes);
     // If a request had no answer, the engine may read another FIFO of that name.
     if (!pipe_->is_open() || sent_.ns != 0) {
@@ -102,6 +103,7 @@ std::vector<PackRequest> take_requests(const WakePipe& pipe) {
             PackRequest request;
             in.fields(request.ticket, request.inode, request.release);
             request.name = in.text(limits::kNameBytesMax);
+            in.fields(request.is_for_position);
             if (in.ok()) requests.push_back(std::move(request));
         }
     }

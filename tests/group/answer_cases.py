@@ -152,3 +152,12 @@ def a_primary_that_cannot_follow_on_a_full_disk_runs_its_fence_hook(lab):
     lab.leader(), insert(lab.connect(A), 1), pathlib.Path('fenced').unlink(missing_ok=True)
     with full_disk('a'):
         eventually(lambda: os.path.exists('fenced'))
+
+
+@case
+def a_fenced_group_tells_its_position(lab):
+    create(A), lab.cluster(), insert(db := lab.connect(A), 1), lab.must('fence', 'a')
+    is_at_end = lambda: db.execute('SELECT tanist_position()').fetchone()[0] == lab.must('status', 'a')['position']
+    assert is_at_end()
+    lab.stop('a'), lab.start('a')
+    assert is_at_end()
