@@ -115,6 +115,7 @@ def warns_of_checksums(lab, node):
     assert warning in str(lab.must('init', node)) and warning in str(lab.tanist('doctor', node))
     lab.serve('a', '--db', node), run(A, 'INSERT INTO t VALUES(1)')
     eventually(lambda: warning in lab.must('status', node)['notice'])
+    assert str(lab.tanist('doctor', node)).count(warning) == 1
 
 
 @case

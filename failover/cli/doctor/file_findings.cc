@@ -40,6 +40,9 @@ void find_checksums(const Layout& layout, Findings& findings) {
         if (header && may_have_checksums(*header)) found.insert(name);
     }
     if (found.empty()) return;
+    // The daemon's notice says the same of one file.
+    for (const std::string& name : found)
+        std::erase_if(findings, [&](auto& one) { return one.sentence == checksums_at_risk(name); });
     findings.warns("checksums", checksums_at_risk(say_names(found)),
                    "if reads fail with SQLITE_IOERR_DATA, do not load cksumvfs");
 }
