@@ -1,8 +1,11 @@
 #include "replicator/store/store.h"
 
+#include <atomic>
+
 #include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/store/s3_store.h"
 
@@ -114,7 +117,12 @@ class DirectoryStore final : public Store {
         if (!names && names.error().code != Errc::not_found) return names.error();
         if (names && !names->empty()) {
             // If the database's disk is full, archiving must go on. The next call tries again.
-            static_cast<void>(replace_file(disk_note_, view_of(now)));
+            const Status written = replace_file(disk_note_, view_of(now));
+            if (!disk_note_fails_.exchange(!written) && !written) {
+                note(NoteLevel::warning,
+                     "the archive's disk is not recorded, so its unmount may go unnoticed",
+                     {{"reason", written.error().message}});
+            }
         } else if (!bytes) {
             return bytes.error();
         } else if (noted.starts_with(root_ + "\n")) {
@@ -129,6 +137,7 @@ class DirectoryStore final : public Store {
     const std::string root_;
     const bool as_owner_;
     const std::string disk_note_;
+    mutable std::atomic<bool> disk_note_fails_ = false;
 };
 
 }  // namespace

@@ -244,3 +244,11 @@ def an_unreadable_base_is_a_problem_and_stops_no_archiving(lab):
     assert base in doctor_at_rest(lab) and bases() == [base]
     start(lab, 'a', '--base-every', '400ms'), eventually(lambda: len(bases()) > 1 and not lab.problems('a/x.db'))
     assert restored(lab) == [1]
+
+
+@case
+def a_failed_record_of_the_archives_disk_is_logged_once(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), pathlib.Path(record := 'a/x.db-tanist/archive-disk').touch(0o600)
+    lab.mount('a', '--bind', 'a'), subprocess.run(['mount', '--bind', record, record], check=True)
+    start(lab, 'a'), commit(lab, 'a', 1, 2)
+    assert open('a.log').read().count('disk is not recorded') == 1
