@@ -230,6 +230,17 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
     return plan;
 }
 
+// A pack's schema fits into page 1, and has this table (group/pack.cc).
+Result<bool> holds_pack(const std::string& copy) {
+    const File file = TANIST_TRY(File::open(copy, File::Mode::read));
+    DatabaseHeader header{};
+    TANIST_TRY(file.read_at(0, header));
+    Bytes page(page_bytes_in(header));
+    TANIST_TRY(file.read_at(0, page));
+    return std::string(page.begin(), page.end()).find("CREATE TABLE tanist_group_") !=
+           std::string::npos;
+}
+
 Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom,
                                 const std::function<Status(const std::string& copy)>& accept) {
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
@@ -253,14 +264,16 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     const auto chosen = TANIST_TRY(history_for(own.empty() ? archive->histories : own, Latest{}));
     TANIST_TRY(refuse_other_path(own, *chosen, layout.db));
     const HistoryFolder& history = chosen->history;
-    if (chosen->origin.database.ends_with(Layout::kPack) && !layout.is_group())
-        return invalid(to_string(location) +
-                       " is the archive of a group; restore it to a directory");
+    const Error of_group =
+        invalid(to_string(location) + " is the archive of a group; restore it to a directory");
+    if (chosen->origin.database.ends_with(Layout::kPack) && !layout.is_group()) return of_group;
     const File lock = TANIST_TRY(wait_for_other_restores(layout));
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     TANIST_TRY(refuse_newer_copies(layout, settings, keys, *chosen));
     TANIST_TRY(remove_path(layout.db));
     const auto set_up = [&](const std::string& copy) -> Status {
+        if (chosen->origin.database.empty() && !layout.is_group() && TANIST_TRY(holds_pack(copy)))
+            return of_group;
         if (whom == RestoreFor::replica) return ok_status();
         TANIST_TRY(set_up_primary(layout));
         if (accept) TANIST_TRY(accept(copy));

@@ -32,6 +32,9 @@ struct RestoreAsk {
 // error nothing is left.
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask);
 
+// If a history has lost its origin, only the restored content shows that it is of a group.
+Result<bool> holds_pack(const std::string& copy);
+
 // The caller of restore_missing(). some_file: the extension, configured by the environment, which
 // applies to every file that a program opens. Then only a history of the same path counts.
 enum class RestoreFor { replica, primary, some_file };

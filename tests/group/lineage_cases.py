@@ -102,3 +102,11 @@ def a_dry_run_fails_as_its_restore_does_if_the_last_log_file_is_empty(lab):
 def lineage_takes_no_copy_for_an_original_without_an_origin(lab):
     os.remove((original := archive_an_earlier_copy(lab)) + '/origin'), shutil.rmtree('a'), os.mkdir('a')
     assert original in lab.refusal('--db', 'a/x.db', *filling(lab))
+
+
+@case
+def a_pack_without_its_origin_fills_no_single_database(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), lab.start('a', '--archive', lab.folder + '/archive'), lab.wait_archived('a')
+    lose(lab, 'a'), os.remove(*glob.glob('archive/*/origin'))
+    assert 'is of a group' in str(lab.tanist('restore', 'archive', 'a/x.db'))
+    assert 'archive of a group' in lab.refusal('--db', 'a/x.db', *filling(lab)) and not os.path.exists('a/x.db')

@@ -5,7 +5,6 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/archive/restore.h"
-#include "replicator/group/pack.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
@@ -134,11 +133,9 @@ Status check_integrity(const std::string& copy, std::string& unchecked) {
         found.damage);
 }
 
-// If a history has lost its origin, only the content shows that it is of a group.
 Status refuse_pack(const std::string& copy) {
     const ActingAsOwner owner(directory_of(copy));
-    const auto pack = Pack::open(linked_sqlite(), copy);
-    if (!pack || !(*pack)->begin_read()) return ok_status();
+    if (!TANIST_TRY(holds_pack(copy))) return ok_status();
     return refused(
         "that history is of a group; name a directory to write, with a slash at its end");
 }
