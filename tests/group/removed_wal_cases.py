@@ -1,5 +1,6 @@
 """Somebody removes the -wal of a group's database, or every -wal."""
 import shutil
+import signal
 
 from groups import *
 from voter_cases import elect
@@ -57,6 +58,15 @@ def commit_and_crash(lab, *daemons, path='a/x.db'):
     lab.kill(*daemons), lab.processes[-1].kill(), lab.processes[-1].wait()
 
 
+@contextlib.contextmanager
+def crash_beside_daemon(lab):
+    """The daemon stands still meanwhile, or it would soon recover the WAL."""
+    lab.program('a/x.db', 'SELECT * FROM t'), (last := lab.processes[-1]), commit_and_crash(lab)
+    lab.nodes['a'].send_signal(signal.SIGSTOP), os.waitpid(lab.nodes['a'].pid, os.WUNTRACED), last.kill(), last.wait()
+    yield
+    lab.nodes['a'].send_signal(signal.SIGCONT)
+
+
 def goes_on_with_all_commits(lab, primary='a', replica='b'):
     shows(primary + '/x.db', 1, 2), insert(lab.waiting(primary + '/x.db'), 3), shows(replica + '/x.db', 1, 2, 3)
     assert not removed(replica)
@@ -78,7 +88,9 @@ def a_removed_wal_costs_no_commit_after_a_boot(lab):
 
 @case
 def a_removed_wal_costs_no_commit_beside_a_running_daemon(lab):
-    create('a/x.db'), lab.cluster(), commit_and_crash(lab), os.remove('a/x.db-wal')
+    create('a/x.db'), lab.cluster()
+    with crash_beside_daemon(lab):
+        os.remove('a/x.db-wal')
     eventually(lambda: lab.saved('a')), goes_on_with_all_commits(lab)
 
 
@@ -130,8 +142,9 @@ def a_removed_wal_that_is_still_open_closes_no_gate_beside_an_empty_one(lab):
 @case
 def a_removed_wal_on_a_full_disk_stops_only_its_own_writers(lab):
     lab.small_disk('a'), create('a/x.db', megabytes=16), create('a/y.db'), lab.cluster('ab', '--log-bytes-max', '4MiB')
-    commit_and_crash(lab), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
-    os.remove('a/x.db-wal'), eventually(lambda: 'make room' in str(lab.databases('a'))), insert(lab.waiting('a/y.db'), 1)
+    with crash_beside_daemon(lab):
+        os.remove('a/x.db-wal'), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
+    eventually(lambda: 'make room' in str(lab.databases('a'))), insert(lab.waiting('a/y.db'), 1)
     assert failure(lab.connect('a/x.db').execute('PRAGMA busy_timeout=0'), 'DELETE FROM t') == sqlite3.SQLITE_BUSY
     os.remove('a/filler'), goes_on_with_all_commits(lab)
 
