@@ -159,11 +159,11 @@ def a_store_that_is_emptied_under_load_gets_its_origin_back(lab):
 
 @case
 def a_base_begins_again_at_a_gap(lab):
-    create('a/x.db', megabytes=100), create('other', 7, megabytes=100), lab.must('init', 'a/x.db'), start(lab, 'a')
-    with stock('a/x.db') as db:
-        eventually(lambda: insert(db, 1) or glob.glob('archive/*/part/*'))
-    eventually(lambda: not os.path.exists('a/x.db-wal')), os.rename('other', 'a/x.db')
-    eventually(lambda: lab.must('status', 'a/x.db')['rebases'] > 1), lab.wait_archived('a/x.db')
+    create('a/x.db', megabytes=40), create('other', 7, megabytes=40), lab.must('init', 'a/x.db'), os.symlink('/part/*', 'hang')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        start(lab, 'a')
+    eventually(lambda: os.path.exists('hang.seen') and not os.path.exists('a/x.db-wal')), os.rename('other', 'a/x.db')
+    eventually(lambda: lab.must('status', 'a/x.db')['rebases'] > 1), os.remove('hang'), lab.wait_archived('a/x.db')
     assert restored(lab) == [7] and len(bases()) == 1 and 'archiving fails' not in open('a.log').read()
 
 

@@ -1,7 +1,7 @@
 // Preloaded. It gives EIO on order, and the disk is fine otherwise.
 //   $TANIST_SYNC_FAILS names a file. If it exists, one fdatasync of a log fails and removes it.
 //   $TANIST_READS_FAIL and $TANIST_STATS_FAIL name links. While one exists, pread or stat fails for
-//   the paths that end like its target. Each failure creates `<link>.seen`.
+//   the paths that end like its target, which may have a `*`. Each failure creates `<link>.seen`.
 //   $TANIST_RENAMES_STOP is such a link, too. The process stops after a rename to such a path.
 //   With $TANIST_SYNCS_STOP it stops before an fdatasync of such a path.
 //   With $TANIST_SYNCS_HANG only that thread waits there, until the link is gone.
@@ -11,6 +11,7 @@
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -34,7 +35,7 @@ std::string path_of(int fd) { return target_of("/proc/self/fd/" + std::to_string
 bool is_ordered(const char* variable, const std::string& path) {
     const char* order = std::getenv(variable);
     const std::string end = order == nullptr ? "" : target_of(order);
-    if (end.empty() || !path.ends_with(end)) return false;
+    if (end.empty() || ::fnmatch(("*" + end).c_str(), path.c_str(), 0) != 0) return false;
     ::close(::creat((std::string(order) + ".seen").c_str(), 0600));
     return true;
 }
