@@ -68,7 +68,7 @@ constexpr sqlite3_io_methods kRefusedMethods = {
 }  // namespace
 
 int commit_step_ended(const DatabaseFile& db, int rc) noexcept {
-    if (rc != SQLITE_OK && db.connection != nullptr) end_stale_snapshots(*db.connection);
+    if (rc != SQLITE_OK && db.connection != nullptr) end_stale_snapshots(*db.connection, rc);
     return rc;
 }
 

@@ -21,11 +21,12 @@ const char* schema_name(sqlite3* db, int index) {
     return names_schemas() ? sqlite3_db_name(db, index) : nullptr;
 }
 
-void end_stale_snapshots(sqlite3* db) noexcept {
+void end_stale_snapshots(sqlite3* db, int rc) noexcept {
     int open = 0;  // the statement that commits is one of them
     for (sqlite3_stmt* one = nullptr; (one = sqlite3_next_stmt(db, one)) != nullptr;)
         open += sqlite3_stmt_busy(one) != 0;
-    if (open > 1 && (!names_schemas() || writes_several_files(db))) sqlite3_interrupt(db);
+    if (open > 1 && (rc == kCommittedUnconfirmed || !names_schemas() || writes_several_files(db)))
+        sqlite3_interrupt(db);
 }
 
 }  // namespace tanist

@@ -10,13 +10,16 @@ const char* schema_name(sqlite3* db, int index);
 // The transaction has the write locks of two files or more. Before SQLite 3.39: always false.
 bool writes_several_files(sqlite3* db);
 
-// Call before a file fails a COMMIT. The transaction's other files may have committed already.
+// Call before a file fails a COMMIT with `rc`. The transaction's other files may have committed.
 // SQLite then rolls their pagers back to the former size, and an open statement keeps that size.
 // Reads would get zeros, and the next commit would damage such a file
 // (findings/failed-commit-damages-another-file.sh).
 //
-// So if the transaction may write several files, this interrupts the other open statements. SQLite
-// then runs none until all have ended.
-void end_stale_snapshots(sqlite3* db) noexcept;
+// An open statement also keeps kCommittedUnconfirmed in the file's pager. SQLite would return that
+// code for later writes, which never reach the VFS.
+//
+// In both cases this interrupts the other open statements. SQLite then runs none until all have
+// ended.
+void end_stale_snapshots(sqlite3* db, int rc) noexcept;
 
 }  // namespace tanist

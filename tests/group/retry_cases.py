@@ -66,3 +66,22 @@ def an_unchanged_database_fails_no_commit_to_an_attached_file(lab):
     create(A), create('local.db', journal='delete'), lab.cluster(), lab.kill('b'), insert(lab.connect(A), 3)
     pipelined(lab, timeout='100ms').executescript("ATTACH 'local.db' AS l; BEGIN IMMEDIATE; INSERT INTO l.t VALUES(1); COMMIT")
     assert values('local.db') == [1]
+
+
+def write_beside_readers(lab):
+    lab.kill('b'), (db := pipelined(lab, timeout='100ms'))
+    for opened in lambda: db.execute('SELECT * FROM sqlite_master'), lambda: db.blobopen('ballast', 'b', 1, readonly=True):
+        with contextlib.closing(opened()):
+            codes = [failure(db, f'INSERT INTO t VALUES({value})') for value in (1, 2, 3)]
+        assert codes == [UNCONFIRMED] + 2 * [sqlite3.SQLITE_INTERRUPT] and last_commit(db) == 'unconfirmed', codes
+    assert values(A) == [1, 1]
+
+
+@case
+def only_a_write_that_happened_is_called_unconfirmed(lab):
+    create(A, megabytes=1), set_up(lab), write_beside_readers(lab)
+
+
+@case
+def only_a_write_that_happened_is_called_unconfirmed_in_a_group(lab):
+    create(A, megabytes=1), lab.cluster(), write_beside_readers(lab)
