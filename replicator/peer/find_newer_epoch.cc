@@ -1,6 +1,9 @@
 #include "replicator/peer/find_newer_epoch.h"
 
+#include <algorithm>
+
 #include "replicator/members/member_list.h"
+#include "replicator/os/notes.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {
@@ -56,6 +59,16 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
         }
     }
     return highest;
+}
+
+void fence_if_rejected(NodeFile& node, const Furthest& heard) {
+    const auto member = std::ranges::find_if(heard.silent, &PolledStatus::runs);
+    if (!node.moved || member == heard.silent.end()) return;
+    node.role = Role::fenced;
+    note(NoteLevel::error,
+         "fenced: this primary was moved or restored, and a member runs but does not answer it; "
+         "`tanist unfence` asks again",
+         {{"member", member->endpoint}});
 }
 
 Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,

@@ -124,8 +124,8 @@ Status Engine::State::enter(const SqliteApi& api) {
         TANIST_TRY(take_lost_records(layout, furthest, *log, fits));
     }
     const Lsn end = log->end().position.lsn;
-    if (behind || node.moved) {
-        node.moved = false;
+    if (!options.elected) fence_if_rejected(node, furthest);
+    if (std::exchange(node.moved, false) || behind) {
         node.behind |= behind;
         if (behind) node.role = Role::fenced;
         TANIST_TRY(write_node_file(layout.node(), node));

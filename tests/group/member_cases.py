@@ -144,3 +144,24 @@ def the_removal_of_a_second_endpoint_names_the_member_that_stays(lab):
     answer = lab.must('members', 'remove', 'a', 'b')
     assert answer.get('same_key_as') == 'c' and 'not_told' not in answer, answer
     insert(lab.waiting('a/x.db'), 1)
+
+
+def restore_after_rotation(lab, rotates):
+    keyed_cluster(lab, 'ab'), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'backup'], check=True), lab.start('a'), lab.streams('a')
+    (old := key(lab, rotates)), lab.must('keys', 'rotate', rotates)
+    eventually(lambda: key(lab, rotates) != old and not knows_rotation('a') and not knows_rotation('b'))
+    lab.fail_over(), shutil.rmtree('a'), os.rename('backup', 'a'), lab.must('init', 'a', '--keep'), lab.start('a')
+    assert 'fenced' in lab.problems('a') and 'unfence --force' in str(lab.tanist('unfence', 'a'))
+    eventually(lambda: is_read_only('a/x.db'))
+
+
+@case
+def a_primary_from_before_its_rotation_is_fenced_and_joins_anew(lab):
+    restore_after_rotation(lab, 'a'), lab.kill('a'), shutil.rmtree('a'), lab.must('members', 'remove', 'b', lab.endpoint('a'))
+    lab.start('a'), lab.add('b', 'a'), lab.streams('b')
+
+
+@case
+def a_primary_from_before_the_rotation_of_a_member_leads_only_by_force(lab):
+    restore_after_rotation(lab, 'b'), lab.kill('b'), shutil.rmtree('b'), lab.must('unfence', 'a', '--force')
+    lab.must('members', 'remove', 'a', 'b'), lab.start('b'), lab.add('a', 'b'), insert(lab.connect('a/x.db'), 1), shows('b/x.db', 1)

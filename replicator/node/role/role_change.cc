@@ -246,10 +246,11 @@ Status RoleChange::unfence(const std::string& who, bool force) {
         const auto report = site_.control.peer_at(member.endpoint);
         const bool follows = member.runs && report && report->state == PeerState::streaming;
         if (follows || force || site_.host.epoch_guard().votes()) continue;
-        return refused(member.endpoint +
-                       " does not answer, and may be the primary by now; start it, or if no "
-                       "member was promoted: tanist unfence --force " +
-                       site_.layout.argument());
+        return refused(
+            member.endpoint +
+            " does not answer, and may be the primary by now; start it, or see "
+            "whether it knows this node's key; if no member was promoted: tanist unfence --force " +
+            site_.layout.argument());
     }
     if (role_.engine()) TANIST_TRY(role_.engine()->refuse_former_wal());
     TANIST_TRY(
