@@ -67,6 +67,7 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, con
     // The ledger has another life if the pack has failed to commit a replacement or a rename.
     job.is_other_ = job.is_damaged_ || (known.tag != 0 && known.life != job.file_.life) ||
                     (identity != job.file_.identity && identity != known.place.stamp.identity());
+    job.is_repeated_ = tag_of_earlier_boot(known.tag) != tag_of_earlier_boot(job.file_.tag);
     job.is_unwritten_ = known.tag == tag_of_earlier_boot(job.file_.tag) &&
                         known.place.stamp == view.place().stamp && view.place().wal.max_frame == 0;
     job.is_touched_ = known.place.wal.max_frame != 0 && was_overwritten(known.place, view.place());

@@ -47,6 +47,8 @@ class PackJob {
     bool is_other() const { return is_other_; }
     // The view mixes the packed state's WAL with the pages of another file.
     bool has_former_wal() const { return is_other_ && differs_beneath_wal_; }
+    // The pack lacks the state that the ledger names, as after a failed commit of the pack.
+    bool is_repeated() const { return is_repeated_; }
     bool is_long() const;  // more than one step is left
     size_t steps() const { return steps_; }
     bool has_changed() const { return !changed_.empty(); }
@@ -71,6 +73,7 @@ class PackJob {
     bool is_touched_ = false;  // beside its WAL: by a foreign write, or only by chmod or touch
     bool is_other_ = false;
     bool differs_beneath_wal_ = false;
+    bool is_repeated_ = false;
     bool is_awaited_ = false;
     bool is_tidy_ = false;
     bool has_staged_ = false;

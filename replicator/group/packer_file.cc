@@ -367,9 +367,11 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         note(NoteLevel::warning,
              "database replaced; the replicas keep the former one for keep_removed",
              {{"name", name}});
-    } else if (job.has_changed_data() && before.place.seen >= started_ && !view.is_written()) {
+    } else if (job.has_changed_data() && !job.is_repeated() && before.place.seen >= started_ &&
+               !view.is_written()) {
         // The control block may lack writes from before this packer. A running write proves nothing
-        // either, because files share their entries.
+        // either, because files share their entries. A repeated job finds changes from before
+        // `seen`.
         check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
     view.unpin();

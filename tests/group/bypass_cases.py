@@ -48,3 +48,14 @@ def a_group_names_the_file_whose_program_bypasses_the_lease(lab):
     assert notice(lab, 'a') == ''
     eventually(lambda: run('a/y.db', 'INSERT INTO t VALUES(2)') or 'ignored the lease' in notice(lab, 'a'))
     assert 'without the extension database=y.db' in open('a.log').read()
+
+
+@case
+def a_commit_that_a_full_disk_kept_from_the_pack_is_no_bypass(lab):
+    lab.small_disk('a'), create(A), lab.cluster(ack='durable:1'), (db := lab.waiting(A))
+    db.executescript('INSERT INTO ballast VALUES(randomblob(500000)); PRAGMA wal_checkpoint(RESTART); INSERT INTO t VALUES(1)')
+    with full_disk('a'):
+        db.executescript('PRAGMA tanist_ack=async; INSERT INTO t VALUES(2)'), eventually(lambda: 'full' in lab.problems('a'))
+    shows(B, 1, 2)
+    assert 'without the extension' not in open('a.log').read()
+    eventually(lambda: run(A, 'INSERT INTO t VALUES(3)') or 'without the extension' in notice(lab, 'a'))
