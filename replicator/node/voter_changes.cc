@@ -137,7 +137,14 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::C
     std::ranges::stable_sort(missing, {}, &Member::witness);  // commits may wait for a replica
     seeks_voters_.store(!missing.empty());
     for (const failover::Member& voter : now.members) {
-        if (voter.node == self_ || failover::is_authority(voter.node)) continue;
+        if (voter.node == self_) {
+            // This node must win the next election, so its `nofailover` waits for another leader.
+            failover::Member wanted = voter;
+            wanted.priority = site_.settings.failover.priority;
+            if (wanted == voter || !all_follow(now, Lsn(0))) continue;
+            return std::optional(with_voter(now, self_, wanted));
+        }
+        if (failover::is_authority(voter.node)) continue;
         if (const Member* member = list_.node_of(voter.node)) {
             const failover::Member wanted = voter_of(*member, list_);
             const bool same_seat = wanted.node == voter.node && wanted.witness == voter.witness;

@@ -174,3 +174,10 @@ def a_switchover_warns_if_the_successor_lacks_the_ack_rule(lab):
     assert 'ack=durable:1' in lab.must('switchover', 'a', '--dry-run')['warning']
     lab.stop('b'), lab.set('b', ack='durable:1'), lab.start('b'), lab.streams('a')
     assert 'warning' not in lab.must('switchover', 'a')
+
+
+@case
+def the_voters_learn_the_new_priority_of_their_primary(lab):
+    elect(lab, 'aw', 'async'), restart(lab, 'a', '--priority', '0')
+    eventually(lambda: 0 in [one['priority'] for one in (lab.must('status', 'w')['failover'] or {}).get('voters', [])])
+    assert lab.leader() == 'a'
