@@ -181,3 +181,14 @@ def the_voters_learn_the_new_priority_of_their_primary(lab):
     elect(lab, 'aw', 'async'), restart(lab, 'a', '--priority', '0')
     eventually(lambda: 0 in [one['priority'] for one in (lab.must('status', 'w')['failover'] or {}).get('voters', [])])
     assert lab.leader() == 'a'
+
+
+@case
+def a_transaction_that_read_before_a_change_of_voters_writes_after_it(lab):
+    def is_open_with(priority):
+        shown = lab.must('status', A)['failover'] or {}
+        return shown.get('gate') == 'open' and priority in [one['priority'] for one in shown['voters']] and shown['epoch']
+    create(A), lab.must('init', A), lab.start('w'), lab.add(A, 'w'), lab.serve('a', '--db', A, *AUTOMATIC)
+    (epoch := eventually(lambda: is_open_with(100))), (db := lab.connect(A)).executescript('BEGIN; SELECT * FROM t')
+    restart(lab, 'w', '--priority', '7'), eventually(lambda: is_open_with(7) > epoch)
+    eventually(lambda: failure(db, 'INSERT INTO t VALUES(1)') is None)

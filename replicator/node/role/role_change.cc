@@ -514,7 +514,10 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     role_.stop(0s);
     NodeFile next = role_.file();
     if (next.role == Role::primary) {
-        TANIST_TRY(hold->set_writable(true));
+        // A needless commit would fail each transaction that has read and wants to write.
+        const bool is_marked = TANIST_TRY(hold->is_marked());
+        if (is_marked) TANIST_TRY(hold->set_writable(true));
+        if (!is_marked) TANIST_TRY(hold->sync());
         next.mark_pending = false;
     }
     next.epoch = next_epoch;
