@@ -1,0 +1,80 @@
+// A replica saves the commits that its primary lacks, and drops them from its log.
+#include "failover/core/values/epoch_parts.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/audit.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/node/role/role_change.h"
+#include "replicator/os/notes.h"
+#include "replicator/peer/local/diverged_tail.h"
+#include "replicator/peer/local/log_options.h"
+
+namespace tanist {
+
+void RoleChange::save_diverged(const Divergence& found) {
+    if (!role_.replica()) return;
+    const auto saved = save_tail(found);
+    auto started = role_.start_replica();
+    if (!started) role_.end_daemon_without_role(started.error());
+    if (saved) return;
+    note(NoteLevel::error, "diverged commits are not saved, so nothing is replaced",
+         {{"reason", saved.error().message}});
+    site_.control.set_problem("diverged commits cannot be saved: " + saved.error().message);
+}
+
+Result<std::unique_ptr<Log>> RoleChange::open_log() const {
+    auto wanted = TANIST_TRY(log_options(site_.layout, site_.settings));
+    return Log::open(site_.layout.log(), role_.file().group, wanted);
+}
+
+// The log keeps the records until they are saved. Without a proved common record it keeps them
+// until the sync is installed: some may be confirmed commits, which this node's vote must protect.
+Status RoleChange::save_tail(const Divergence& found) {
+    role_.stop(Nanos(0));
+    auto opened = open_log();
+    const Status read = opened ? (*opened)->check(found.common.position.lsn.next(), Lsn(UINT64_MAX))
+                               : opened.error();
+    // Without its log, the restarted replica compares its database with the primary's history.
+    if (!read && read.error().code == Errc::corrupt) {
+        raise_alarm(site_.layout, "tanistd",
+                    "commits after " + to_string(found.common.position) + ", which " +
+                        found.primary + " lacks, are in a damaged log; it is kept in " +
+                        site_.layout.directory);
+        return set_log_aside(site_.layout);
+    }
+    auto log = TANIST_TRY(std::move(opened));
+    // The log has lost its end since the comparison, so the restarted replica compares again.
+    if (found.proved && TANIST_TRY(database_beyond_log(site_.layout, log->end())))
+        return ok_status();
+    // All logs share the point before the first record, so that point says nothing about later
+    // ones.
+    const bool cuts = found.proved && found.common != LogPoint{};
+    const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
+    if (site_.layout.is_group() && !has_files) TANIST_TRY(doubt_files(site_.layout));
+    const auto save_files = [&](uint64_t transactions) {
+        return save_changed_files(site_.api, site_.layout, transactions, [&](const auto& path) {
+            return copy_at_log_end(site_.api, site_.layout, *log, path);
+        });
+    };
+    // Without a cut, the saved tail alone marks the end of this work. So the files come first.
+    if (has_files && !cuts) TANIST_TRY(save_files(INT64_MAX));
+    auto saved =
+        TANIST_TRY(save_diverged_tail(site_.api, site_.layout, site_.settings, *log, found));
+    if (has_files && cuts)
+        TANIST_TRY(save_files(saved.has_all_commits ? saved.commits : INT64_MAX));
+    note(NoteLevel::warning, "diverged commits were saved; see `tanist diverged list`",
+         {{"name", saved.name},
+          {"commits", std::to_string(saved.commits)},
+          {"common", to_string(found.common.position)}});
+    TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved.name,
+                                    std::to_string(saved.commits) + " commits saved"}));
+    const auto own = failover::parts_of(log->end().position.epoch);
+    const auto theirs = failover::parts_of(found.primary_epoch);
+    if (own.generation == theirs.generation && own.forced_nonce != theirs.forced_nonce) {
+        raise_alarm(site_.layout, "tanistd",
+                    "two promotions did not know of each other, and that of " + found.primary +
+                        " counts; see: tanist diverged list");
+    }
+    return cuts ? drop_diverged_tail(site_.layout, std::move(log), found.common) : ok_status();
+}
+
+}  // namespace tanist
