@@ -189,6 +189,12 @@ def a_transaction_that_read_before_a_change_of_voters_writes_after_it(lab):
         shown = lab.must('status', A)['failover'] or {}
         return shown.get('gate') == 'open' and priority in [one['priority'] for one in shown['voters']] and shown['epoch']
     create(A), lab.must('init', A), lab.start('w'), lab.add(A, 'w'), lab.serve('a', '--db', A, *AUTOMATIC)
-    (epoch := eventually(lambda: is_open_with(100))), (db := lab.connect(A)).executescript('BEGIN; SELECT * FROM t')
+    (epoch := eventually(lambda: is_open_with(100))), (db := lab.connect(A)).executescript('INSERT INTO t VALUES(0); BEGIN; SELECT * FROM t')
     restart(lab, 'w', '--priority', '7'), eventually(lambda: is_open_with(7) > epoch)
     eventually(lambda: failure(db, 'INSERT INTO t VALUES(1)') is None)
+
+
+@case
+def a_kill_right_after_an_election_leaves_no_gap(lab):
+    elect(lab, 'aw', 'async'), restart(lab, 'a'), lab.leader(), lab.kill('a'), lab.start('a'), lab.leader()
+    assert 'nothing captured' not in open('a.log').read()

@@ -511,13 +511,16 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     const bool is_captured = all_is_captured(*hold).ok();
     role_.stop(0s);
     NodeFile next = role_.file();
-    if (next.role == Role::primary) {
-        // A needless commit would fail each transaction that has read and wants to write.
-        const bool is_marked = TANIST_TRY(hold->is_marked());
-        if (is_marked) TANIST_TRY(hold->set_writable(true));
-        if (!is_marked) TANIST_TRY(hold->sync());
-        next.mark_pending = false;
+    const bool is_marked = TANIST_TRY(hold->is_marked());
+    const bool stays_marked = is_marked && next.role != Role::primary;
+    // A needless commit would fail each transaction that has read and wants to write. But after a
+    // crash, an empty WAL would not prove the position that the new epoch's record names.
+    if (is_marked != stays_marked || TANIST_TRY(hold->is_wal_empty())) {
+        TANIST_TRY(hold->set_writable(!stays_marked));
+    } else {
+        TANIST_TRY(hold->sync());
     }
+    if (next.role == Role::primary) next.mark_pending = false;
     next.epoch = next_epoch;
     next.superseded_by = {};
     next.behind = false;

@@ -64,6 +64,10 @@ Result<bool> WriteHold::set_writable(bool writable) {
 
 Result<bool> WriteHold::is_marked() { return has_mark(*handle_); }
 
+Result<bool> WriteHold::is_wal_empty() {
+    return TANIST_TRY(handle_->header()).value_or(WalIndexHeader{}).max_frame == 0;
+}
+
 Result<uint32_t> WriteHold::visible_change() {
     auto header = TANIST_TRY(handle_->header());
     if (!header) return Error{Errc::busy, handle_->path() + ": the wal-index does not settle"};

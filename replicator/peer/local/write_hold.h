@@ -27,6 +27,7 @@ class WriteHold {
     Result<bool> set_writable(bool writable);
     // True: the file is marked read-only, so stock processes cannot have written to it.
     Result<bool> is_marked();
+    Result<bool> is_wal_empty();
     // Returns SQLite's change counter, which is constant while the lock is held.
     Result<uint32_t> visible_change();
     // Syncs the WAL and the database file.
