@@ -139,6 +139,7 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::C
     for (const failover::Member& voter : now.members) {
         if (voter.node == self_) {
             // This node must win the next election, so its `nofailover` waits for another leader.
+            if (voter.nofailover) continue;
             failover::Member wanted = voter;
             wanted.priority = site_.settings.failover.priority;
             if (wanted == voter || !all_follow(now, Lsn(0))) continue;
