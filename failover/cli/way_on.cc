@@ -77,6 +77,11 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         if (node.said.lost_hard_state) without_ballot.push_back(&node);
     }
     std::string why = "no node takes writes";
+    for (const Asked& node : answering) {
+        if (node.said.blocks_election)
+            return way(why + "; make room on the disk of " + node.name + ", or repair it", node,
+                       "doctor", "");
+    }
     for (const std::string& name : missing)
         why += (&name == &missing.front() ? "; start " : ", ") + name;
     if (!missing.empty() && has_authority && flag(authority, "fails"))

@@ -102,6 +102,9 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
     } else if (answer.log_end == end && answer.has_unpacked_commits) {
         plan.unsafe.push_back(answer.endpoint +
                               " may have commits that are not packed yet; see tanist status there");
+    } else if (answer.log_end == end && answer.blocks_election) {
+        plan.unsafe.push_back(answer.endpoint +
+                              " may have commits that it cannot log; see tanist status there");
     } else if (answer.watermark > end) {
         plan.unsafe.push_back(answer.endpoint + " has heard of commits up to " +
                               to_string(answer.watermark) + "; they would be lost");

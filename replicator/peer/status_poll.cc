@@ -138,6 +138,7 @@ void read_failover(const Json& failover, PolledStatus& into) {
     if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
     into.promise_seconds = real(failover, "promise_seconds").value_or(0);
     into.leaderless = flag(failover, "leaderless");
+    into.blocks_election = flag(failover, "blocks_election");
     into.lost_hard_state = flag(failover, "lost_ballot");
     const double seconds = real(failover, "withholds_seconds").value_or(0);
     if (seconds > 0 && seconds < kWithholdsSecondsMax)

@@ -83,6 +83,8 @@ def unshipped_commits_in_the_wal_of_a_full_disk_prevent_a_failover_without_loss(
         db.executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(20000000)); INSERT INTO t VALUES(1)')
         with full_disk('a'):
             db.execute('COMMIT'), elects_nobody(lab, 'b/x.db')
+            eventually(lambda: 'make room on the disk of' in str(lab.must('status', 'b/x.db')['way_on']))
+            assert 'cannot log' in str(lab.tanist('promote', 'b/x.db', '--yes'))
         shows('b/x.db', 1)
 
 
