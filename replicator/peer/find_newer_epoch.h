@@ -34,7 +34,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
                                                    Furthest* furthest = nullptr);
 
 // A restored directory may have keys from before a rotation. Its primary would then never hear of a
-// newer epoch. So this fences `node` if it was moved, and a member runs but gave no status. The
+// newer epoch. So this fences `node` if it was restored, and a member runs but gave no status. The
 // caller writes the node file.
 void fence_if_rejected(NodeFile& node, const Furthest& heard);
 

@@ -165,3 +165,9 @@ def a_primary_from_before_its_rotation_is_fenced_and_joins_anew(lab):
 def a_primary_from_before_the_rotation_of_a_member_leads_only_by_force(lab):
     restore_after_rotation(lab, 'b'), lab.kill('b'), shutil.rmtree('b'), lab.must('unfence', 'a', '--force')
     lab.must('members', 'remove', 'a', 'b'), lab.start('b'), lab.add('a', 'b'), insert(lab.connect('a/x.db'), 1), shows('b/x.db', 1)
+
+
+@case
+def a_renamed_primary_is_not_fenced_by_a_member_that_has_lost_its_keys(lab):
+    keyed_cluster(lab, 'ab'), lab.stop('a'), lab.kill('b'), shutil.rmtree('b'), lab.start('b')
+    os.rename('a', 'c'), lab.serve('a', '--db', 'c/'), insert(lab.connect('c/x.db'), 1)
