@@ -453,7 +453,6 @@ void FileCopy::close() {
 
 Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     known_ = {.place = {}, .life = packed.life};
-    TANIST_TRY(check_room(path_, uint64_t{packed.pages} * packed.page_bytes, directory_of(path_)));
     // A reader that came too early has made an empty file. If that were replaced, the reader would
     // delete the new file's WAL, as SQLite does beside an empty database.
     const auto is_empty = [&] {
@@ -470,7 +469,12 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
         if (!filled) TANIST_TRY(early->truncate(0));
         TANIST_TRY(filled);
     } else {
-        TANIST_TRY(extract(pack, packed, {.path = path_, .marked = true}));
+        // The first try is not checked: a file system may compress, or report no size.
+        const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
+        if (did_not_fit_) TANIST_TRY(check_room(path_, bytes, directory_of(path_)));
+        const Status made = extract(pack, packed, {.path = path_, .marked = true});
+        did_not_fit_ = !made && made.error().code == Errc::no_space;
+        TANIST_TRY(made);
     }
     return record_closed(packed);
 }

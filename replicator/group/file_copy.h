@@ -74,6 +74,7 @@ class FileCopy {
     const std::string path_;
     KnownFile known_;
     bool doubted_;
+    bool did_not_fit_ = false;  // the last create() has filled the disk
     bool avoids_connection_ = false;
     RestartWait restart_wait_;
     Instant write_back_failed_at_;

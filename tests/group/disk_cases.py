@@ -80,10 +80,10 @@ def a_replica_with_room_for_its_pack_only_names_the_database_and_is_promoted_wit
 
 
 @case
-def a_replica_does_not_begin_a_file_that_its_disk_cannot_hold(lab):
+def a_replica_does_not_repeat_a_file_that_its_disk_cannot_hold(lab):
     lab.mount('b/t', '-t', 'tmpfs', '-o', 'size=2m,mode=700', 'tmpfs'), os.makedirs('a/t', exist_ok=True)
     lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), create('big.db', 1, megabytes=3), os.rename('big.db', 'a/t/x.db')
-    eventually(lambda: 'x.db needs 3' in lab.problems('b'))
+    eventually(lambda: 'x.db needs 3' in str(lab.databases('b')))
     subprocess.run(['mount', '-o', 'remount,size=9m', 'b/t'], check=True), shows('b/t/x.db', 1)
 
 
