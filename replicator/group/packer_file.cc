@@ -223,9 +223,9 @@ Status Packer::refresh(const std::string& name, Work& work) {
         if (now - work.failing_since >= kRecoverAfter && !std::exchange(work.has_former_wal, true))
             report_former_wal(control_, name);
         if (!view.refresh() && view.is_left_over())
-            return corrupt(
-                view.path() +
-                "-wal is of the former file; move it away before a program opens the database");
+            return corrupt(view.path() +
+                           "-wal is of the former file; if the new file is a copy of that one, "
+                           "open it; otherwise move the -wal away first");
     }
     const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
     const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
