@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "extension/database_file.h"
+#include "extension/host/connection.h"
 #include "extension/host/host.h"
 #include "replicator/base/bytes.h"
 #include "replicator/base/choice.h"
@@ -338,9 +339,10 @@ int CommitWait::write_held_header(sqlite3_file* real) {
     return write_real(real, ended_ && withholds_ ? kNoHeader : header_, header_at_);
 }
 
-int CommitWait::decide_before_visible(DatabaseFile& file) {
+int CommitWait::choose_mode(DatabaseFile& file, bool has_super_journal) {
     if (!writing_ || !urgent_) return SQLITE_OK;
     if (file.in_group() || policy_.rule.level == AckLevel::applied) {
+        if (!has_super_journal) return SQLITE_OK;
         file.last_error = "rolled back: SQLite would not report an unmet " +
                           to_string(policy_.rule) +
                           " in a transaction that also writes two files with rollback journals; "
@@ -348,8 +350,12 @@ int CommitWait::decide_before_visible(DatabaseFile& file) {
         log_line(file, file.last_error);
         return kRuleImpossible;
     }
-    if (std::exchange(policy_.mode, CommitMode::before_visible) == CommitMode::pipelined)
+    if (policy_.mode != CommitMode::pipelined) return SQLITE_OK;
+    if (has_super_journal ||
+        (file.connection != nullptr && writes_journal_after(*file.connection, file.opened_as))) {
+        policy_.mode = CommitMode::before_visible;
         withholds_ = true;
+    }
     return SQLITE_OK;
 }
 

@@ -80,9 +80,11 @@ class CommitWait {
     // Call before a read: a VFS above this one may read the header between the two writes.
     int write_held_header(sqlite3_file* real);
     int sync(DatabaseFile& file, sqlite3_file* real, int flags);
-    // Call before the writes of a commit whose COMMIT_PHASETWO cannot fail. A pipelined commit is
-    // then held back. kRuleImpossible: its rule can be met only after it is visible.
-    int decide_before_visible(DatabaseFile& file);
+    // Call before each write. Holds a pipelined commit back if COMMIT_PHASETWO must not fail. With
+    // a super-journal SQLite ignores that error. Otherwise the error rolls back each later file
+    // that has a journal. kRuleImpossible: the error would be ignored, and the commit cannot be
+    // held back.
+    int choose_mode(DatabaseFile& file, bool has_super_journal);
 
     // -- called by the database file in a checkpoint. In synchronous=OFF SQLite syncs nothing, so a
     // power cut could take confirmed commits. These functions and write() add the syncs of NORMAL.

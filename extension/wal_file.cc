@@ -79,9 +79,8 @@ int wal_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noe
 int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
     DatabaseFile& db = *wrapped(file)->database;
     const int written = guarded(SQLITE_NOMEM, [&] {
-        if (super_journal_methods != nullptr) {
-            if (const int rc = db.commits.decide_before_visible(db); rc != SQLITE_OK) return rc;
-        }
+        const int rc = db.commits.choose_mode(db, super_journal_methods != nullptr);
+        if (rc != SQLITE_OK) return rc;
         if (offset == 0 && count >= static_cast<int>(kWalHeaderBytes)) db.gate.wal_begins(db, in);
         const ByteView bytes(static_cast<const uint8_t*>(in), static_cast<size_t>(count));
         if (bytes.size() == kWalFrameHeaderBytes) note_frame_header(db.unsummed, bytes, offset);

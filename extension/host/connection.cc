@@ -1,5 +1,7 @@
 #include "extension/host/connection.h"
 
+#include "replicator/os/file.h"
+
 namespace tanist {
 namespace {
 
@@ -14,6 +16,20 @@ bool writes_several_files(sqlite3* db) {
     for (int index = 0; const char* schema = schema_name(db, index); ++index)
         written += index != kTempIndex && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE;
     return written > 1;
+}
+
+bool writes_journal_after(sqlite3* db, const std::string& path) {
+    if (!writes_several_files(db)) return false;
+    bool is_later = false;
+    for (int index = 0; const char* schema = schema_name(db, index); ++index) {
+        const char* file = sqlite3_db_filename(db, schema);
+        if (file == nullptr || *file == 0) continue;
+        if (is_later && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE &&
+            !path_exists(std::string(file) + "-wal"))
+            return true;
+        is_later |= file == path;
+    }
+    return false;
 }
 
 const char* schema_name(sqlite3* db, int index) {

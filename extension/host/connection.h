@@ -1,6 +1,8 @@
 // Looks at one of the application's connections. Call on the thread that is using it.
 #pragma once
 
+#include <string>
+
 #include "extension/host/host.h"
 
 namespace tanist {
@@ -9,6 +11,9 @@ namespace tanist {
 const char* schema_name(sqlite3* db, int index);
 // The transaction has the write locks of two files or more. Before SQLite 3.39: always false.
 bool writes_several_files(sqlite3* db);
+// The transaction has the write lock of a file without a WAL, which was attached after `path`.
+// Before SQLite 3.39: always false.
+bool writes_journal_after(sqlite3* db, const std::string& path);
 
 // Call before a file fails a COMMIT with `rc`. The transaction's other files may have committed.
 // SQLite then rolls their pagers back to the former size, and an open statement keeps that size.

@@ -55,3 +55,13 @@ def a_timeout_damages_no_file_that_another_connection_reads_through_its_cache(la
         BEGIN; INSERT INTO t VALUES(1); INSERT INTO y.ballast VALUES(randomblob(20000))""")
     assert failure(db, 'COMMIT') and failure(db, 'INSERT INTO y.t VALUES(1)') == sqlite3.SQLITE_BUSY_SNAPSHOT
     select.close(), db.execute('INSERT INTO y.t VALUES(2)'), lab.start('b'), shows('b/y.db', 2)
+
+
+@case
+def a_timeout_loses_no_row_that_moves_to_a_file_with_a_journal(lab):
+    streaming_pair(lab), create('plain.db', journal='delete'), (db := lab.waiting('a/x.db'))
+    db.executescript("PRAGMA tanist_commit_mode=pipelined; ATTACH 'plain.db' AS other")
+    move = 'BEGIN; INSERT INTO other.t SELECT * FROM main.t; DELETE FROM main.t'
+    insert(db, 1), db.executescript(move + '; COMMIT'), insert(db, 2), lab.kill('b')
+    assert failure(db.executescript("PRAGMA tanist_ack_timeout='50ms';" + move), 'COMMIT')
+    assert (values('plain.db'), values('a/x.db')) == ([1], [2])
