@@ -72,6 +72,10 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     // error would roll them back.
     if (is_empty && file.connection != nullptr && writes_several_files(*file.connection))
         return SQLITE_OK;
+    // A write that meets a changed schema may leave its lock to the query that reads the schema.
+    // An error would end that write before it has run.
+    if (is_empty && file.connection != nullptr && runs_only_queries(*file.connection))
+        return SQLITE_OK;
     if (is_empty)
         last_ = owes_confirmation_ || degraded_ ? LastCommit::unconfirmed : LastCommit::confirmed;
     if (is_empty && owes_confirmation_ && !file.in_group()) file.control.wake_engine(true);

@@ -32,6 +32,17 @@ bool writes_journal_after(sqlite3* db, const std::string& path) {
     return false;
 }
 
+bool runs_only_queries(sqlite3* db) {
+    bool runs = false;
+    for (sqlite3_stmt* one = nullptr; (one = sqlite3_next_stmt(db, one)) != nullptr;) {
+        if (sqlite3_stmt_busy(one) == 0) continue;
+        // COMMIT and RELEASE count as read-only, but have no columns.
+        if (sqlite3_stmt_readonly(one) == 0 || sqlite3_column_count(one) == 0) return false;
+        runs = true;
+    }
+    return runs;
+}
+
 const char* schema_name(sqlite3* db, int index) {
     if (index == 0) return "main";
     return names_schemas() ? sqlite3_db_name(db, index) : nullptr;

@@ -14,6 +14,8 @@ bool writes_several_files(sqlite3* db);
 // The transaction has the write lock of a file without a WAL, which was attached after `path`.
 // Before SQLite 3.39: always false.
 bool writes_journal_after(sqlite3* db, const std::string& path);
+// Statements run, and all are queries. So none of them has asked for a commit.
+bool runs_only_queries(sqlite3* db);
 
 // Call before a file fails a COMMIT with `rc`. The transaction's other files may have committed.
 // SQLite then rolls their pagers back to the former size, and an open statement keeps that size.

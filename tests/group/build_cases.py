@@ -126,3 +126,16 @@ def init_doctor_and_status_warn_of_checksums(lab):
 @case
 def init_doctor_and_status_warn_of_checksums_in_a_group(lab):
     warns_of_checksums(lab, 'a/')
+
+
+@case
+def a_write_that_meets_a_changed_schema_runs_before_it_waits(lab):
+    """SQLite 3.40 gives the write lock up before it reads the schema again. SQLite 3.52 does not."""
+    streaming_pair(lab), lab.kill('b')
+    with sqlite_built_with(lab, 'THREADSAFE=1'):
+        application(lab, f"""(db := sqlite3.connect('{A}', isolation_level=None)).executescript('''CREATE TEMP TABLE u AS VALUES(1), (2);
+    PRAGMA tanist_ack='durable:1'; PRAGMA tanist_commit_mode=pipelined; PRAGMA tanist_ack_timeout='50ms'; SELECT * FROM t''')
+select = db.execute('SELECT * FROM u'); sqlite3.connect('{A}').execute('CREATE TABLE n(v)')
+try: db.execute('INSERT INTO t VALUES(1)')
+except sqlite3.Error: pass""")
+    assert values(A) == [1]
