@@ -55,7 +55,13 @@ class CommitWait {
     // -- called by the gate; SQLite holds a READ slot.
     //
     // A writer asks for WRITE, and may not get it.
-    void asked() { last_ = LastCommit::rolled_back; }
+    void asked() {
+        last_ = LastCommit::rolled_back;
+        asked_at_ = boot_now();
+    }
+    void failed() { failed_at_ = boot_now(); }  // this file has failed a COMMIT
+    // True if this file has failed a COMMIT since `other` was last asked to write.
+    bool failed_after(const CommitWait& other) const { return failed_at_ > other.asked_at_; }
     // Call before a writer takes WRITE. SQLITE_OK; kRuleImpossible; or SQLITE_BUSY while the engine
     // has not yet compared the database with its log in this boot.
     int may_begin(DatabaseFile& file);
@@ -159,6 +165,8 @@ class CommitWait {
     void degrade(DatabaseFile& file);
 
     LastCommit last_ = LastCommit::none;
+    Instant asked_at_;
+    Instant failed_at_;
     StartChecks start_checks_;
     bool marked_ = false;           // the file Layout::waited() exists
     bool writing_ = false;          // between began() and ending()

@@ -67,8 +67,10 @@ constexpr sqlite3_io_methods kRefusedMethods = {
 
 }  // namespace
 
-int commit_step_ended(const DatabaseFile& db, int rc) noexcept {
-    if (rc != SQLITE_OK && db.connection != nullptr) end_stale_snapshots(*db.connection, rc);
+int commit_step_ended(DatabaseFile& db, int rc) noexcept {
+    if (rc == SQLITE_OK) return rc;
+    db.commits.failed();
+    if (db.connection != nullptr) end_stale_snapshots(*db.connection, rc);
     return rc;
 }
 

@@ -1,10 +1,13 @@
 #include "extension/load/functions.h"
 
+#include <algorithm>
 #include <new>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "extension/database_file.h"
+#include "extension/host/connection.h"
 #include "extension/pragmas.h"
 
 namespace tanist {
@@ -17,22 +20,30 @@ constexpr char kNotDirect[] =
     "a function of Tanist that sets or waits was called during another statement; call it by a "
     "SELECT of its own";
 
-using Answer = Result<std::string> (*)(DatabaseFile&);
+using Answer = Result<std::string> (*)(DatabaseFile&, sqlite3*);
 
-Result<std::string> position_answer(DatabaseFile& file) { return position_text(file); }
-Result<std::string> role_answer(DatabaseFile& file) { return role_text(file); }
-Result<std::string> last_commit_answer(DatabaseFile& file) {
-    return std::string(to_string(file.commits.last()));
+Result<std::string> position_answer(DatabaseFile& file, sqlite3*) { return position_text(file); }
+Result<std::string> role_answer(DatabaseFile& file, sqlite3*) { return role_text(file); }
+// Some drivers hide the error's code. So the answer is of the file that has failed the last COMMIT.
+Result<std::string> last_commit_answer(DatabaseFile& main, sqlite3* db) {
+    std::vector<const CommitWait*> all = {&main.commits};
+    for (int index = 1; const char* schema = schema_name(db, index); ++index)
+        if (const DatabaseFile* file = database_of(db, schema)) all.push_back(&file->commits);
+    for (const CommitWait* one : all) {
+        if (std::ranges::all_of(all, [&](auto* other) { return one->failed_after(*other); }))
+            return std::string(to_string(one->last()));
+    }
+    return std::string(to_string(main.commits.last()));
 }
-Result<std::string> primary_answer(DatabaseFile& file) { return primary_text(file); }
-Result<std::string> status_answer(DatabaseFile& file) { return status_text(file); }
+Result<std::string> primary_answer(DatabaseFile& file, sqlite3*) { return primary_text(file); }
+Result<std::string> status_answer(DatabaseFile& file, sqlite3*) { return status_text(file); }
 
 template <Answer kAnswer>
 void scalar(sqlite3_context* context, int, sqlite3_value**) noexcept {
     try {
         DatabaseFile* file = database_of(sqlite3_context_db_handle(context), "main");
         if (file == nullptr) return sqlite3_result_error(context, kNotReplicated, -1);
-        const auto answer = kAnswer(*file);
+        const auto answer = kAnswer(*file, sqlite3_context_db_handle(context));
         if (!answer.ok()) return sqlite3_result_error(context, answer.error().message.c_str(), -1);
         sqlite3_result_text(context, answer->c_str(), -1, SQLITE_TRANSIENT);
     } catch (...) {

@@ -65,3 +65,13 @@ def a_timeout_loses_no_row_that_moves_to_a_file_with_a_journal(lab):
     insert(db, 1), db.executescript(move + '; COMMIT'), insert(db, 2), lab.kill('b')
     assert failure(db.executescript("PRAGMA tanist_ack_timeout='50ms';" + move), 'COMMIT')
     assert (values('plain.db'), values('a/x.db')) == ([1], [2])
+
+
+@case
+def the_last_commit_is_that_of_the_attached_file_that_has_failed(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), lab.kill('b')
+    (db := lab.connect('a/x.db')).executescript("""ATTACH 'a/y.db' AS y; PRAGMA y.tanist_ack='durable:1';
+        PRAGMA y.tanist_ack_timeout='50ms'; BEGIN IMMEDIATE; INSERT INTO y.t VALUES(1)""")
+    assert failure(db, 'COMMIT') and db.execute('SELECT tanist_last_commit()').fetchall() == [('unconfirmed',)]
+    db.executescript('BEGIN; INSERT INTO main.t VALUES(1); ROLLBACK')
+    assert db.execute('SELECT tanist_last_commit()').fetchall() == [('rolled_back',)]
