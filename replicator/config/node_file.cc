@@ -78,7 +78,6 @@ Result<NodeFile> read_node_file(const std::string& path) {
     node.superseded_by = Epoch(static_cast<uint64_t>(number("superseded_by")));
     node.mark_pending = number("mark_pending") != 0;
     node.moved = number("moved") != 0;
-    node.restored = number("moved") == 2;
     node.made_anew = number("made_anew") != 0;
     node.behind = number("behind") != 0;
     node.before_boot = parse_position(text("before_boot")).value_or(Position{});
@@ -99,7 +98,7 @@ Status write_node_file(const std::string& path, const NodeFile& node) {
         text += "superseded_by = " + std::to_string(node.superseded_by.value) + "\n";
     }
     if (node.mark_pending) text += "mark_pending = 1\n";
-    if (node.moved) text += node.restored ? "moved = 2\n" : "moved = 1\n";
+    if (node.moved) text += "moved = 1\n";
     if (node.made_anew) text += "made_anew = 1\n";
     if (node.behind) text += "behind = 1\n";
     if (node.before_boot != Position{})

@@ -28,7 +28,6 @@ struct NodeFile {
     bool mark_pending = false;
     // primary: the directory was moved or restored, and no engine has run since.
     bool moved = false;
-    bool restored = false;  // with `moved`: the directory is a copy of the one that it last served
     // A voter's directory is a copy of the one that it last served, and no daemon has run since.
     bool made_anew = false;
     // fenced: a replica has records of this primary that its own log lacks. Nothing is shipped.

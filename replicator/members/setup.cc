@@ -33,11 +33,9 @@ Result<NodeFile> settle(const Layout& layout, NodeFile node) {
     for (int writes = 0; writes < 2; ++writes) {
         const std::string place = place_of(layout.directory, node.place);
         if (node.place == place) break;
-        const bool is_copy = is_other_directory(node.place, place);
-        node.made_anew |= is_copy && has_voters(layout);
+        node.made_anew |= is_other_directory(node.place, place) && has_voters(layout);
         node.place = place;
         node.moved = node.role == Role::primary && !node.boot.empty();
-        node.restored = node.moved && (node.restored || is_copy);
         TANIST_TRY(write_node_file(layout.node(), node));
     }
     return node;

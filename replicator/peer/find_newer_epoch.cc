@@ -63,10 +63,11 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
 
 void fence_if_rejected(NodeFile& node, const Furthest& heard) {
     const auto member = std::ranges::find_if(heard.silent, &PolledStatus::runs);
-    if (!node.moved || !node.restored || member == heard.silent.end()) return;
+    // A member that answers would tell of a newer epoch.
+    if (!node.moved || member == heard.silent.end() || heard.end != Position{}) return;
     node.role = Role::fenced;
     note(NoteLevel::error,
-         "fenced: this primary was restored, and a member runs but does not answer it; "
+         "fenced: this primary was moved or restored, and a member runs but does not answer it; "
          "`tanist unfence` asks again",
          {{"member", member->endpoint}});
 }

@@ -34,8 +34,8 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
                                                    Furthest* furthest = nullptr);
 
 // A restored directory may have keys from before a rotation. Its primary would then never hear of a
-// newer epoch. So this fences `node` if it was restored, and a member runs but gave no status. The
-// caller writes the node file.
+// newer epoch. So this fences `node` if it was moved, a member runs, and none has shown its log.
+// The caller writes the node file.
 void fence_if_rejected(NodeFile& node, const Furthest& heard);
 
 // Whether the database has the commits of these records, or can get them.

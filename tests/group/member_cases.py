@@ -168,6 +168,6 @@ def a_primary_from_before_the_rotation_of_a_member_leads_only_by_force(lab):
 
 
 @case
-def a_renamed_primary_is_not_fenced_by_a_member_that_has_lost_its_keys(lab):
-    keyed_cluster(lab, 'ab'), lab.stop('a'), lab.kill('b'), shutil.rmtree('b'), lab.start('b')
-    os.rename('a', 'c'), lab.serve('a', '--db', 'c/'), insert(lab.connect('c/x.db'), 1)
+def a_renamed_primary_is_not_fenced_while_one_member_knows_it(lab):
+    keyed_cluster(lab, 'abc'), lab.stop('a'), lab.kill('b'), shutil.rmtree('b'), lab.start('b')
+    os.rename('a', 'd'), lab.serve('a', '--db', 'd/'), insert(lab.connect('d/x.db'), 1)
