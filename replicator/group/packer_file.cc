@@ -224,8 +224,8 @@ Status Packer::refresh(const std::string& name, Work& work) {
             report_former_wal(control_, name);
         if (!view.refresh() && view.is_left_over())
             return corrupt(view.path() +
-                           "-wal is of the former file; if the new file is a copy of that one, "
-                           "open it; otherwise move the -wal away first");
+                           "-wal is of the former file; move it away before a program opens the "
+                           "database, and keep it: it may have confirmed commits");
     }
     const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
     const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
