@@ -453,6 +453,10 @@ void FileCopy::close() {
 
 Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     known_ = {.place = {}, .life = packed.life};
+    // The first try is not checked: a file system may compress, or report no size.
+    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
+    if (did_not_fit_) TANIST_TRY(check_room(path_, bytes, directory_of(path_)));
+    Status filled = ok_status();
     // A reader that came too early has made an empty file. If that were replaced, the reader would
     // delete the new file's WAL, as SQLite does beside an empty database.
     const auto is_empty = [&] {
@@ -465,17 +469,13 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
             return Error{Errc::busy, path_ + " is empty and locked; let its program close it"};
         TANIST_TRY(remove_wal_of(path_));
         TANIST_TRY(make_private(path_));
-        const Status filled = fill_from_pack(pack, packed, true, *early);
+        filled = fill_from_pack(pack, packed, true, *early);
         if (!filled) TANIST_TRY(early->truncate(0));
-        TANIST_TRY(filled);
     } else {
-        // The first try is not checked: a file system may compress, or report no size.
-        const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
-        if (did_not_fit_) TANIST_TRY(check_room(path_, bytes, directory_of(path_)));
-        const Status made = extract(pack, packed, {.path = path_, .marked = true});
-        did_not_fit_ = !made && made.error().code == Errc::no_space;
-        TANIST_TRY(made);
+        filled = extract(pack, packed, {.path = path_, .marked = true});
     }
+    did_not_fit_ = !filled && filled.error().code == Errc::no_space;
+    TANIST_TRY(filled);
     return record_closed(packed);
 }
 
