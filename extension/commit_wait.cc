@@ -340,7 +340,7 @@ int CommitWait::write_held_header(sqlite3_file* real) {
 }
 
 int CommitWait::choose_mode(DatabaseFile& file, bool has_super_journal) {
-    if (!writing_ || !urgent_) return SQLITE_OK;
+    if (!writing_ || !urgent_ || ended_) return SQLITE_OK;
     if (file.in_group() || policy_.rule.level == AckLevel::applied) {
         if (!has_super_journal) return SQLITE_OK;
         file.last_error = "rolled back: SQLite would not report an unmet " +

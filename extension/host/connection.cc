@@ -23,11 +23,13 @@ bool writes_journal_after(sqlite3* db, const std::string& path) {
     bool is_later = false;
     for (int index = 0; const char* schema = schema_name(db, index); ++index) {
         const char* file = sqlite3_db_filename(db, schema);
-        if (file == nullptr || *file == 0) continue;
-        if (is_later && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE &&
-            !path_exists(std::string(file) + "-wal"))
-            return true;
-        is_later |= file == path;
+        if (file == nullptr || *file == 0 || sqlite3_txn_state(db, schema) != SQLITE_TXN_WRITE)
+            continue;
+        if (file == path) {
+            is_later = true;
+        } else if (path_exists(std::string(file) + (is_later ? "-journal" : "-wal"))) {
+            return is_later;
+        }
     }
     return false;
 }

@@ -11,8 +11,8 @@ namespace tanist {
 const char* schema_name(sqlite3* db, int index);
 // The transaction has the write locks of two files or more. Before SQLite 3.39: always false.
 bool writes_several_files(sqlite3* db);
-// The transaction has the write lock of a file without a WAL, which was attached after `path`.
-// Before SQLite 3.39: always false.
+// The transaction writes a file with a -journal after `path`, and none with a WAL before it. Such
+// an earlier file commits first, whatever happens to `path`. Before SQLite 3.39: always false.
 bool writes_journal_after(sqlite3* db, const std::string& path);
 // Statements run, and all are queries. So none of them has asked for a commit.
 bool runs_only_queries(sqlite3* db);

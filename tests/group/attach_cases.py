@@ -75,3 +75,12 @@ def the_last_commit_is_that_of_the_attached_file_that_has_failed(lab):
     assert failure(db, 'COMMIT') and db.execute('SELECT tanist_last_commit()').fetchall() == [('unconfirmed',)]
     db.executescript('BEGIN; INSERT INTO main.t VALUES(1); ROLLBACK')
     assert db.execute('SELECT tanist_last_commit()').fetchall() == [('rolled_back',)]
+
+
+@case
+def a_timeout_loses_no_row_that_comes_from_an_earlier_wal_file(lab):
+    streaming_pair(lab), create('first.db', 1), create('plain.db', journal='delete'), lab.kill('b')
+    (db := lab.connect('first.db')).executescript("""ATTACH 'a/x.db' AS x; ATTACH 'plain.db' AS other;
+        PRAGMA x.tanist_ack='durable:1'; PRAGMA x.tanist_commit_mode=pipelined; PRAGMA x.tanist_ack_timeout='50ms';
+        BEGIN; INSERT INTO x.t SELECT * FROM main.t; DELETE FROM main.t; INSERT INTO other.t VALUES(2)""")
+    assert failure(db, 'COMMIT') and values('a/x.db') == [1]
