@@ -14,14 +14,15 @@ def join(lab, nodes):
 
 def begin_commit(lab, rule, mode='before_visible'):
     """Returns when the log has the commit. The returned function waits for its error, or None."""
-    end = lambda: lab.must('status', A)['log']['end']
-    before = end()
+    log = lambda: lab.must('status', A)['log']
+    before = log()['end']
     writer = lab.spawn(['env', f'LD_PRELOAD={lab.build}/tanist.so', 'TANIST_ACK=' + rule, 'TANIST_COMMIT_MODE=' + mode,
                         'TANIST_ON_TIMEOUT=wait', sys.executable, '-c', f"""if 1:
         import sqlite3
         try: sqlite3.connect('{A}').executescript('INSERT INTO t VALUES(1)'), print('null')
         except sqlite3.Error as error: print(error.sqlite_errorcode)"""], 'program.log', stdout=subprocess.PIPE)
-    eventually(lambda: end() != before)
+    eventually(lambda: log()['durable'] > before or writer.poll() is not None)  # `end` omits a held-back commit
+    assert writer.poll() is None, writer.communicate()
     return lambda: json.loads(writer.communicate(timeout=PATIENCE)[0])
 
 
@@ -37,7 +38,8 @@ def a_commit_waits_no_longer_than_its_node_is_the_primary(lab):
 def a_commit_that_waits_for_a_dead_replica_does_not_block_its_successor(lab):
     create(A), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('ack = "durable:1"')
     join(lab, 'bw'), start(lab, 'a', *AUTOMATIC)
-    eventually(lambda: voters(lab, A) == 3), eventually(lambda: not failure(lab.waiting(A), 'INSERT INTO t VALUES(0)'))
+    eventually(lambda: all(voters(lab, node + '/x.db') == 3 for node in 'abw'))  # without w, the lease would end with b
+    eventually(lambda: not failure(lab.waiting(A), 'INSERT INTO t VALUES(0)'))
     lab.kill('b'), (outcome := begin_commit(lab, 'durable:1')), join(lab, 'c'), outcome()
     eventually(lambda: not failure(lab.waiting(A), 'INSERT INTO t VALUES(2)'))
 
