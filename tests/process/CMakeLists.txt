@@ -38,11 +38,13 @@ foreach(name cli clone diverged_export engine extension failover http replaced_f
   set_property(GLOBAL APPEND PROPERTY TANIST_QUICK process_${name}_test)
 endforeach()
 add_subdirectory(chaos)
-# A sanitizer's runtime must be the first preloaded library, so its builds are without this one.
+# A sanitizer's runtime must be the first preloaded library, so its builds are without these.
 if(NOT TANIST_SANITIZE)
-  add_library(failing_disk MODULE failing_disk.cc)
-  set_target_properties(failing_disk PROPERTIES PREFIX "")
-  target_link_libraries(failing_disk PRIVATE ${CMAKE_DL_LIBS})
+  foreach(layer delays failing_disk)
+    add_library(${layer} MODULE ${layer}.cc)
+    set_target_properties(${layer} PROPERTIES PREFIX "")
+    target_link_libraries(${layer} PRIVATE ${CMAKE_DL_LIBS})
+  endforeach()
   add_dependencies(process_disk_faults_test failing_disk)
   add_executable(failing_malloc failing_malloc_main.cc)
   target_link_libraries(failing_malloc PRIVATE PkgConfig::SQLITE)
