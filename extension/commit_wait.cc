@@ -422,7 +422,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
         } else {
             decide_slot(file.control, PreparePhase::refused);
         }
-    } else if (passes_unconfirmed(file.control, true)) {
+    } else if (file.may_commit() && passes_unconfirmed(file.control, boot_now() >= deadline)) {
         degrade(file);
         end = End::unconfirmed;
     }
@@ -449,9 +449,13 @@ uint64_t CommitWait::held_frames(const DatabaseFile& file) {
            slot.first_frame.load(std::memory_order_relaxed) + 1;
 }
 
-// False: the engine did not settle an earlier commit in time, or the wal-index cannot be read.
+// False: the engine has not settled an earlier commit, or the wal-index cannot be read.
 bool CommitWait::post(DatabaseFile& file, uint32_t page_bytes, Instant deadline) {
-    if (!settle_slot(file, deadline)) return false;
+    // The same events end this wait as the one in await_grant().
+    while (!settle_slot(file, std::min(deadline, boot_now() + kEnginePoll))) {
+        if (boot_now() >= deadline || !file.may_commit() || is_waived(file.control, policy_.rule))
+            return false;
+    }
     const auto header = read_wal_index_header(file.gate.region());
     if (!header) return false;
     HeldFrames frames;

@@ -23,7 +23,7 @@ from lab import Lab, eventually as wait_until
 
 PATIENCE = int(os.environ.get('TANIST_TEST_PATIENCE', 60))
 AUTOMATIC = ('--failover', 'automatic')
-UNCONFIRMED = 21770
+ROLLED_BACK, UNCONFIRMED = 21514, 21770
 CLONE_NEWNS, MS_BIND, MS_REC, MS_SLAVE, MS_SHARED = 0x20000, 0x1000, 0x4000, 0x80000, 0x100000
 MNT_DETACH = 2
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, (2).to_bytes(4, sys.byteorder)

@@ -4,8 +4,6 @@ from load_cases import join
 from sync_cases import A, B, set_up, start
 from voter_cases import voters
 
-ROLLED_BACK = 21514
-
 
 @case
 def a_transaction_of_a_group_does_not_outlast_a_time_as_a_replica(lab):
