@@ -109,3 +109,16 @@ def a_cut_wal_is_not_believed_for_the_count_that_a_recovery_has_reset(lab):
                             PRAGMA wal_checkpoint; INSERT INTO t VALUES(2)""")
         lab.nodes['a'].send_signal(signal.SIGCONT), shows('b/x.db', 1, 2)
         assert digest('b/x.db') == digest('a/x.db')
+
+
+@case
+def a_checkpoint_right_after_a_commit_seldom_has_a_file_read_whole(lab):
+    def is_read_whole(mode):
+        before = lab.bytes_read('a')
+        db.executescript(f'INSERT INTO t VALUES(1); PRAGMA wal_checkpoint({mode});' * 3), insert(waiting, 2)
+        return lab.bytes_read('a') - before > 20 << 20
+    create('a/x.db', megabytes=20), lab.cluster(), (waiting := lab.waiting('a/x.db', 'received:1'))
+    (db := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
+    for mode in 'PASSIVE', 'TRUNCATE':  # on a busy machine, the packer may miss the program's short wait
+        eventually(lambda: not any(is_read_whole(mode) for _ in range(20)))
+    become_equal('a', 'b')
