@@ -195,7 +195,10 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
 }
 
 std::string Node::status_for_member() const {
+    // Read before the log's end, which then includes a commit that is logged in between.
+    const bool lacks_commits = role_.log_state().value_or(failover::LogState{}).lacks_commits;
     Json status = status_document(layout_);
+    status["log_lacks_commits"] = lacks_commits;
     if (role() == Role::replica) status["unready"] = why_unready_to_lead(layout_, control_);
     return json_line(status);
 }

@@ -29,6 +29,7 @@ namespace {
 
 constexpr Nanos kElectionSlack = 3s;
 constexpr Nanos kHeartbeatPoll = 50ms;
+constexpr Nanos kCaptureSlack = 3s;
 
 constexpr const char* kMayNotLead =
     "this node's key may not lead its cluster, so nobody would follow it; on the primary: tanist "
@@ -102,7 +103,7 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
     } else if (answer.log_end == end && answer.has_unpacked_commits) {
         plan.unsafe.push_back(answer.endpoint +
                               " may have commits that are not packed yet; see tanist status there");
-    } else if (answer.log_end == end && answer.blocks_election) {
+    } else if (answer.log_end == end && (answer.lacks_commits || answer.blocks_election)) {
         plan.unsafe.push_back(answer.endpoint +
                               " may have commits that it cannot log; see tanist status there");
     } else if (answer.watermark > end) {
@@ -111,6 +112,22 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
     } else if (answer.suspect && counts_alone) {
         plan.unsafe.push_back(answer.endpoint + " has lost records that it may have confirmed");
     }
+}
+
+// A healthy primary reports `lacks_commits`, too, during each look at its WAL or files.
+void await_logged(const Site& site, const Member& member, Position end, PolledStatus& answer) {
+    const Instant give_up = boot_now() + kCaptureSlack;
+    while (answer.lacks_commits && !answer.open && answer.log_end == end && boot_now() < give_up) {
+        pause_for(kHeartbeatPoll);
+        PolledStatus again = poll_status(site.layout, site.settings, {member}, kPollPatience)[0];
+        if (again.reached) answer = std::move(again);
+    }
+}
+
+// Only a primary that takes no writes can tell that it has no commit beyond `end`.
+bool has_stopped_at(const PolledStatus& node, Position end) {
+    return node.reached && (node.role == "primary" || node.role == "fenced") && !node.open &&
+           node.log_end == end && !node.lacks_commits && !node.has_unpacked_commits;
 }
 
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
@@ -142,6 +159,7 @@ std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, P
             {"members", Json::array()}};
     auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);
     for (size_t i = 0; i < answers.size(); ++i) {
+        await_logged(site_, members[i], end, answers[i]);
         plan["members"].push_back(member_json(members[i], answers[i]));
         answers[i].reached &= answers[i].cluster == to_string(role_.file().cluster) &&
                               answers[i].group == to_string(role_.file().group);
@@ -222,6 +240,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     count_votes(plan, config, all, granting + (authority && authority->would_elect),
                 std::ranges::count_if(answers, &PolledStatus::suspect));
     answers.push_back(own);
+    plan.json["may_lose_uncounted"] =
+        std::ranges::none_of(answers, [&](const auto& one) { return has_stopped_at(one, end); });
     if (config.manual() && may_all_be_removed(elections_.list(), answers))
         plan.unsafe.push_back(kMayBeRemoved);
     return highest;

@@ -174,6 +174,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.open = into.role == "primary" && at(json, "lease") != 0;
     into.has_unpacked_commits = number(at(json, "databases"), "pending") != 0 &&
                                 number(at(json, "data_at_risk"), "transactions") != 0;
+    into.lacks_commits = flag(json, "log_lacks_commits");
     into.superseded = json.contains("superseded_by");
     into.primary_end = Lsn(number(json, "primary_end"));
     if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;

@@ -34,6 +34,7 @@ struct PolledStatus {
     bool open = false;                  // it takes writes
     bool blocks_election = false;       // its disk fails, and its log may lack its commits
     bool has_unpacked_commits = false;  // a group's files may be ahead of log_end
+    bool lacks_commits = false;         // see failover::LogState
     Lsn primary_end;                    // as a replica last heard it
     Position primary_synced;
     // The age of a replica's last heartbeat, if an open primary sent it and the next is not

@@ -71,21 +71,48 @@ def unshipped_commits_on_a_full_disk_prevent_a_failover_without_loss(lab):
     shows('b/x.db', 1), eventually(lambda: 'lets no replica' not in lab.problems('a'))
 
 
-@case
-def unshipped_commits_in_the_wal_of_a_full_disk_prevent_a_failover_without_loss(lab):
+def elect_single(lab, *options):
     lab.small_disk('a'), create('a/x.db'), lab.must('init', 'a/x.db')
     for node in 'bc':
         os.mkdir(node), lab.serve(node, '--db', node + '/x.db'), lab.add('a/x.db', node)
-    lab.serve('a', '--db', 'a/x.db', *AUTOMATIC, '--max-lag-on-failover', 'off')
+    lab.serve('a', '--db', 'a/x.db', *AUTOMATIC, *options)
     eventually(lambda: (lab.must('status', 'a/x.db')['failover'] or {}).get('gate') == 'open'), shows('b/x.db'), shows('c/x.db')
+
+
+@contextlib.contextmanager
+def unlogged_commit_on_a_full_disk():
     with stock('a/x.db') as db:
         db.executescript('BEGIN; INSERT INTO ballast VALUES(zeroblob(30000000)); ROLLBACK')  # room in the WAL
         db.executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(20000000)); INSERT INTO t VALUES(1)')
         with full_disk('a'):
-            db.execute('COMMIT'), elects_nobody(lab, 'b/x.db')
-            eventually(lambda: 'make room on the disk of' in str(lab.must('status', 'b/x.db')['way_on']))
-            assert 'cannot log' in str(lab.tanist('promote', 'b/x.db', '--yes'))
+            db.execute('COMMIT')
+            yield
         shows('b/x.db', 1)
+
+
+@case
+def unshipped_commits_in_the_wal_of_a_full_disk_prevent_a_failover_without_loss(lab):
+    elect_single(lab, '--max-lag-on-failover', 'off')
+    with unlogged_commit_on_a_full_disk():
+        elects_nobody(lab, 'b/x.db')
+        eventually(lambda: 'make room on the disk of' in str(lab.must('status', 'b/x.db')['way_on']))
+        assert 'cannot log' in str(lab.tanist('promote', 'b/x.db', '--yes'))
+
+
+@case
+def a_promotion_needs_force_while_a_paused_primary_has_unlogged_commits(lab):
+    elect_single(lab), lab.must('pause', 'a/x.db')
+    with unlogged_commit_on_a_full_disk():
+        elects_nobody(lab, 'b/x.db')
+        assert 'cannot log' in str(lab.tanist('promote', 'b/x.db', '--yes').get('error'))
+
+
+@case
+def a_promotion_rules_out_unlogged_commits_only_while_the_primary_answers(lab):
+    def may_lose():
+        return lab.must('promote', 'b', '--dry-run')['plan']['may_lose_uncounted']
+    create('a/x.db'), lab.cluster('abc'), lab.must('fence', 'a'), eventually(lambda: not may_lose()), lab.kill('a')
+    assert may_lose()
 
 
 @case
