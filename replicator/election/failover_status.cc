@@ -259,7 +259,7 @@ std::string failover_status(const FailoverFacts& facts) {
         {"note", note},
         {"problem", problem_of(facts)},
         {"leaderless", facts.leaderless},
-        {"blocks_election", blocks_election(facts)},
+        {"blocks_election", view.withholds_release || blocks_election(facts)},
         {"data_needed", data_needed(facts)},
         {"endpoint", facts.endpoint},
         {"config", std::to_string(config.id.epoch.value) + "." + std::to_string(config.id.version)},

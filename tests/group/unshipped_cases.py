@@ -121,7 +121,7 @@ def unshipped_commits_outlast_a_disk_that_hangs(lab):
         elect_without_loss(lab)
     with stock('a/x.db') as db:
         db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)'), os.symlink('a/.group-tanist/canary', 'hangs')
-        elects_nobody(lab, 'b'), os.remove('hangs')
+        elects_nobody(lab, 'b'), eventually(lambda: 'or repair it' in str(lab.must('status', 'b')['way_on'])), os.remove('hangs')
         assert lab.leader() == 'a'
     shows('b/x.db', 1)
 
