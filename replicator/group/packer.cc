@@ -17,6 +17,7 @@ namespace {
 constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kRoundLongest = 10ms;
+constexpr Nanos kOverdueAfter = 200ms;
 constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kAfterDamageLeast = 500ms;
 constexpr Nanos kAfterDamageMost = 10s;
@@ -116,6 +117,7 @@ void Packer::run() {
         Nanos between = kBetweenRounds;
         int changes = -1;
         wake_.drain();
+        awake_from_.store(boot_now());
         control_->group.beat_ns.store(boot_now().ns);
         if (callers_.load() > 0) {
             wait = 1ms;
@@ -139,11 +141,14 @@ void Packer::run() {
             if (round_files_ >= kFilesOfBusyRound) between *= 2;
         }
         if (stopping_.load()) return;
+        awake_from_.store(boot_now() + wait);
         wait_readable(fds, std::min(wait, between));
         fds.push_back({changes});
         if (wait > between) wait_readable(fds, wait - between);
     }
 }
+
+bool Packer::is_overdue() const { return boot_now() - awake_from_.load() > kOverdueAfter; }
 
 // New connections need both files, and a cleaner of old files may remove them.
 Status Packer::restore_own_files() {

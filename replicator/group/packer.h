@@ -46,6 +46,8 @@ class Packer {
     // Packs all commits from before this call, and stops no writer. An error: some file cannot be
     // read, or took too long.
     Status flush(Nanos patience);
+    // True: the thread is late, so the files may have commits that `pending` does not count.
+    bool is_overdue() const;
     // refused: a database may have commits that the packer cannot take.
     Status may_drain();
     // Makes writers wait until resume(), and packs what they have committed. busy: some file took
@@ -149,8 +151,9 @@ class Packer {
     const Instant started_ = boot_now();
     Event wake_;
     std::atomic<bool> stopping_{false};
-    std::atomic<bool> leads_{false};  // the files are the truth
-    std::atomic<int> callers_{0};     // they wait for the mutex
+    std::atomic<bool> leads_{false};             // the files are the truth
+    std::atomic<Instant> awake_from_{started_};  // the end of the thread's present or last wait
+    std::atomic<int> callers_{0};                // they wait for the mutex
 
     std::mutex mutex_;  // guards the rest
     DirectoryWatch watch_;

@@ -153,7 +153,9 @@ void CaptureLoop::stop() {
 bool CaptureLoop::log_lacks_commits() const {
     const ControlGroup& group = control_->group;
     const bool is_unpacked = group.pending > group.problems || group.pending_since_ns != 0;
-    return is_unpacked || !caught_up_.load();
+    // If this thread hangs between two looks, `caught_up_` is out of date.
+    const bool hangs = boot_now() - Instant{control_->engine_beat_ns.load()} > 2 * kSleepLongest;
+    return is_unpacked || hangs || !caught_up_.load();
 }
 
 uint64_t CaptureLoop::request_barrier() {

@@ -531,11 +531,11 @@ uint64_t Engine::members_kept() const { return state_->ship->members_kept(); }
 LogPoint Engine::log_end() const { return state_->log->end(); }
 
 failover::LogState Engine::log_state() const {
-    const Lsn durable{state_->control->durable_lsn.load(std::memory_order_acquire)};
     failover::LogState log;
-    log.lacks_commits = state_->capture && state_->capture->log_lacks_commits();
+    log.lacks_commits = (state_->packer && state_->packer->is_overdue()) ||
+                        (state_->capture && state_->capture->log_lacks_commits());
     log.end = state_->log->end();
-    log.durable = std::min(durable, log.end.position.lsn);
+    log.durable = std::min(Lsn(state_->control->durable_lsn.load()), log.end.position.lsn);
     log.applied = log.end.position.lsn;
     log.writable = !state_->capture || !state_->capture->view().failing.load();
     return log;

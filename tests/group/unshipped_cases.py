@@ -167,3 +167,23 @@ def unshipped_commits_outlast_the_full_disk_of_a_degraded_primary(lab):
             logs('a', 'gives its primacy up')
         eventually(lambda: lab.must('status', 'w')['failover']['epoch'] > before)
     lab.start('b'), shows('b/x.db', 1)
+
+
+@case
+def unshipped_commits_of_a_hanging_packer_prevent_a_failover_without_loss(lab):
+    lab.small_disk('a'), elect_without_loss(lab)
+    with lab.hanging_thread('a', 'pack'):
+        run('a/x.db', 'INSERT INTO t VALUES(1)'), eventually(lambda: 'has packed nothing' in lab.problems('a'))
+        with full_disk('a'):
+            eventually(lambda: 'make room on the disk of' in str(lab.must('status', 'b')['way_on']))
+    shows('b/x.db', 1)
+
+
+@case
+def unshipped_commits_of_a_hanging_capture_prevent_a_failover_without_loss(lab):
+    elect_single(lab, '--max-lag-on-failover', 'off')
+    with lab.hanging_thread('a', 'capture'):
+        run('a/x.db', 'INSERT INTO t VALUES(1)'), eventually(lambda: 'has done nothing' in lab.problems('a/x.db'))
+        with full_disk('a'):
+            eventually(lambda: 'make room on the disk of' in str(lab.must('status', 'b/x.db')['way_on']))
+    shows('b/x.db', 1)
