@@ -12,6 +12,8 @@ namespace tanist {
 namespace {
 
 constexpr int64_t kNodeFileVersion = 1;
+// A value of `moved`, because earlier versions refuse an unknown field.
+constexpr int64_t kAwaitsMember = 3;
 
 // All fields by name. An absent one is "" or 0.
 using NodeFields = std::map<std::string, TomlValue>;
@@ -77,7 +79,8 @@ Result<NodeFile> read_node_file(const std::string& path) {
     node.epoch = Epoch(static_cast<uint64_t>(number("epoch")));
     node.superseded_by = Epoch(static_cast<uint64_t>(number("superseded_by")));
     node.mark_pending = number("mark_pending") != 0;
-    node.moved = number("moved") != 0;
+    node.awaits_member = number("moved") == kAwaitsMember;
+    node.moved = number("moved") != 0 && !node.awaits_member;
     node.made_anew = number("made_anew") != 0;
     node.behind = number("behind") != 0;
     node.before_boot = parse_position(text("before_boot")).value_or(Position{});
@@ -98,7 +101,10 @@ Status write_node_file(const std::string& path, const NodeFile& node) {
         text += "superseded_by = " + std::to_string(node.superseded_by.value) + "\n";
     }
     if (node.mark_pending) text += "mark_pending = 1\n";
-    if (node.moved) text += "moved = 1\n";
+    const bool awaits_member = node.awaits_member && node.role == Role::fenced && !node.behind &&
+                               node.superseded_by.value == 0;
+    if (node.moved || awaits_member)
+        text += "moved = " + std::to_string(awaits_member ? kAwaitsMember : 1) + "\n";
     if (node.made_anew) text += "made_anew = 1\n";
     if (node.behind) text += "behind = 1\n";
     if (node.before_boot != Position{})

@@ -28,6 +28,8 @@ struct NodeFile {
     bool mark_pending = false;
     // primary: the directory was moved or restored, and no engine has run since.
     bool moved = false;
+    // fenced: only because no member answered after a move. Any change of role ends this state.
+    bool awaits_member = false;
     // A voter's directory is a copy of the one that it last served, and no daemon has run since.
     bool made_anew = false;
     // fenced: a replica has records of this primary that its own log lacks. Nothing is shipped.

@@ -1,6 +1,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "replicator/members/member_list.h"
 #include "replicator/os/notes.h"
@@ -65,7 +66,7 @@ void fence_if_rejected(NodeFile& node, const Furthest& heard) {
     const auto member = std::ranges::find_if(heard.silent, &PolledStatus::runs);
     // A member that answers would tell of a newer epoch.
     if (!node.moved || member == heard.silent.end() || heard.end != Position{}) return;
-    node.role = Role::fenced;
+    node.awaits_member = std::exchange(node.role, Role::fenced) == Role::primary;
     note(NoteLevel::error,
          "fenced: this primary was moved or restored, and a member runs but does not answer it; "
          "`tanist unfence` asks again",
@@ -81,7 +82,10 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
     std::string why = layout.db + " is a copy of the member " + own->name + ", which runs at " +
                       own->endpoint + "; to use the copy, remove " + layout.directory;
     Result<NodeFile> node = read_node_file(layout.node());
-    if (node && std::exchange(node->role, Role::fenced) == Role::primary && !has_voters(layout)) {
+    if (node &&
+        (std::exchange(node->role, Role::fenced) == Role::primary ||
+         std::exchange(node->awaits_member, false)) &&
+        !has_voters(layout)) {
         auto shown = static_cast<uint32_t>(Role::primary);
         control->role.compare_exchange_strong(shown, static_cast<uint32_t>(Role::fenced));
         const Status written = write_node_file(layout.node(), *node);

@@ -1,5 +1,6 @@
 #include "replicator/status/advice.h"
 
+#include "replicator/config/node_file.h"
 #include "replicator/members/member_list.h"
 
 namespace tanist {
@@ -24,6 +25,11 @@ std::string fence_advice(const Control& control, const Layout& layout) {
     if (control->fence_lacks_mark.load() != 0) {
         return "fenced, but programs without the extension may still write; for the reason, run: "
                "tanist fence " +
+               layout.argument();
+    }
+    if (const Result<NodeFile> node = read_node_file(layout.node()); node && node->awaits_member) {
+        return "fenced: this primary was moved or restored, and no member has answered it; they "
+               "may be starting, or have newer keys; if that lasts: tanist unfence " +
                layout.argument();
     }
     return "fenced: every write is refused; `tanist unfence " + layout.argument() +

@@ -152,7 +152,7 @@ def restore_after_rotation(lab, rotates):
     eventually(lambda: key(lab, rotates) != old and not knows_rotation('a') and not knows_rotation('b'))
     lab.fail_over(), shutil.rmtree('a'), os.rename('backup', 'a'), lab.must('init', 'a', '--keep'), lab.start('a')
     assert 'fenced' in lab.problems('a') and 'unfence --force' in str(lab.tanist('unfence', 'a'))
-    eventually(lambda: is_read_only('a/x.db'))
+    eventually(lambda: is_read_only('a/x.db') and 'moved or restored' in lab.problems('a'))
 
 
 @case

@@ -10,6 +10,7 @@ namespace tanist {
 // -- the node file
 
 Status RunningRole::write(NodeFile next) {
+    next.awaits_member = false;
     may_be_outdated_ = true;
     TANIST_TRY(write_node_file(site_.layout.node(), next));
     may_be_outdated_ = false;
