@@ -171,3 +171,40 @@ def a_primary_from_before_the_rotation_of_a_member_leads_only_by_force(lab):
 def a_renamed_primary_is_not_fenced_while_one_member_knows_it(lab):
     keyed_cluster(lab, 'abc'), lab.stop('a'), lab.kill('b'), shutil.rmtree('b'), lab.start('b')
     os.rename('a', 'd'), lab.serve('a', '--db', 'd/'), insert(lab.connect('d/x.db'), 1)
+
+
+@contextlib.contextmanager
+def move_beside_a_slow_member(lab, *lost):
+    """The replica listens and answers nothing, as while it opens its log. The primary lacks the `lost` values."""
+    keyed_cluster(lab, 'ab'), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'd'], check=True), lab.must('init', 'd', '--keep')
+    for value in lost:
+        lab.start('a'), run('a/x.db', f'INSERT INTO t VALUES({value})'), shows('b/x.db', value), lab.stop('a')
+    with lab.hanging_thread('b', 'net'):
+        lab.serve('a', '--db', 'd/', *lab.options)
+        assert 'fenced' in lab.problems('d')
+        yield
+
+
+@case
+def a_moved_primary_ends_its_fence_when_a_slow_member_follows(lab):
+    with move_beside_a_slow_member(lab):
+        lab.kill('a'), lab.serve('a', '--db', 'd/', *lab.options)
+    lab.streams('d'), eventually(lambda: not why_not_opened(lab, 'd/x.db')), shows('b/x.db', 1)
+
+
+@case
+def a_moved_primary_keeps_the_fence_of_an_operator(lab):
+    with move_beside_a_slow_member(lab):
+        lab.tanist('fence', 'd')
+        assert 'every write is refused' in lab.problems('d')
+    eventually(lambda: lab.must('status', 'd')['replicas'][0]['state'] == 'streaming')
+    lab.must('resume', 'd')  # the daemon checks its fence after each command
+    assert lab.must('fence', 'd')['already']
+
+
+@case
+def a_moved_primary_stays_fenced_if_a_slow_member_has_more(lab):
+    with move_beside_a_slow_member(lab, 1):
+        eventually(lambda: is_read_only('d/x.db'))
+    eventually(lambda: lab.must('status', 'd').get('set_back'))
+    assert is_read_only('d/x.db') and values('b/x.db') == [1]

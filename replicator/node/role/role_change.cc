@@ -79,6 +79,16 @@ Status keep_shown_fence(const Site& site, RunningRole& role) {
     return role.write(node);
 }
 
+// Such a member has accepted this node's key, epoch and history. As at the start, only members that
+// may lead are believed.
+bool is_followed(const Site& site) {
+    const Result<MemberList> list = read_member_list(site.layout);
+    return list && std::ranges::any_of(list->nodes, [&](const Member& member) {
+               const auto report = site.control.peer_at(member.endpoint);
+               return report && report->state == PeerState::streaming && list->may_lead(member.key);
+           });
+}
+
 }  // namespace
 
 // -- the start
@@ -116,6 +126,11 @@ void RoleChange::maintain() {
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
+    // One answer would have prevented this fence, so silent members do not count. After a failure
+    // the status still names `tanist unfence`, which shows the error.
+    if (role_.file().awaits_member && !unwritten_fence_ && role_.engine() &&
+        !role_.engine()->superseded() && is_followed(site_))
+        static_cast<void>(unfence("tanistd", true));
     // A replica has no fence, and may be elected. So an operator's fence defers the demotion.
     if (demotion_due_ && role_.engine() && !is_fenced_by_operator())
         give_way("it is no longer the holder of its epoch");
@@ -176,7 +191,7 @@ RoleChange::Fenced RoleChange::write_marks(Nanos patience) {
 
 Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits_session) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
-    const bool already = role_.file().role == Role::fenced;
+    const bool already = role_.file().role == Role::fenced && !role_.file().awaits_member;
     if (!already) {
         TANIST_TRY(audit(site_.layout, {who, "fence", site_.layout.db, "begun"}));
     }
