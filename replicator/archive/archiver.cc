@@ -18,6 +18,9 @@ constexpr Nanos kPollIdle = 1s;
 constexpr Nanos kLogRetryFirst = 250ms;
 constexpr Nanos kLogRetryLast = 10s;
 constexpr const char* kDiskNote = "/archive-disk";
+constexpr const char* kDiskNoteFails =
+    "the file archive-disk cannot be written, so an unmount of the archive may go unnoticed; check "
+    "the disk of the database";
 
 Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
     if (const LogPoint base = log.base(); base.position.lsn == lsn) return ArchivePoint::of(base);
@@ -148,6 +151,10 @@ void Archiver::publish() {
                                        .failing = failure.empty() ? conflict : failure,
                                        .due = due_since_,
                                        .settings = options_.settings_hash});
+    // Archiving goes on, so any other notice matters more.
+    const bool fails = store_->disk_note_fails();
+    if (control_.notice() == (fails ? "" : kDiskNoteFails))
+        control_.set_notice(fails ? kDiskNoteFails : "");
     changed_.notify_all();
 }
 

@@ -85,6 +85,8 @@ class DirectoryStore final : public Store {
         return objects;
     }
 
+    bool disk_note_fails() const override { return disk_note_fails_.load(); }
+
   private:
     std::unique_ptr<ActingAsOwner> act_as_reader() const {
         return as_owner_ ? std::make_unique<ActingAsOwner>(root_) : nullptr;
@@ -112,7 +114,10 @@ class DirectoryStore final : public Store {
         const Result<Bytes> bytes = read_if_there(disk_note_, kDiskNoteBytesMax);
         const std::string noted = bytes ? std::string(bytes->begin(), bytes->end()) : "";
         const std::string now = root_ + "\n" + disk + "\n";
-        if (noted == now) return ok_status();
+        if (noted == now) {
+            disk_note_fails_.store(false);
+            return ok_status();
+        }
         const Result<std::vector<std::string>> names = list_directory(root_);
         if (!names && names.error().code != Errc::not_found) return names.error();
         if (names && !names->empty()) {

@@ -35,6 +35,8 @@ class Store {
     // folder that does not exist is empty.
     virtual Result<std::vector<StoredObject>> list(const std::string& folder,
                                                    const std::string& after) = 0;
+    // The last write of `disk_note` has failed: see open_store(). Does no I/O.
+    virtual bool disk_note_fails() const { return false; }
 };
 
 // Does no I/O. Once `stop_fd` is readable, requests to a server end at once; -1: never.
