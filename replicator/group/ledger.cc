@@ -13,6 +13,7 @@ namespace {
 constexpr uint32_t kLedgerMagic = 0x314C'4E54;  // "TNL1"
 constexpr uint64_t kLedgerBytesMax = 1u << 30;
 constexpr Nanos kSaveFilesEvery = std::chrono::seconds(30);
+constexpr Nanos kLogAgainAfter = 600s;
 constexpr Nanos kSaveProblemsEvery = std::chrono::milliseconds(500);
 
 // The file has: magic, boot id, then each name with these fields as u64, then hash64 of all that.
@@ -129,6 +130,10 @@ void Ledger::set_problem(const std::string& name, const Status& outcome) {
     const std::string& sentence = outcome.error().message;
     if (std::exchange(problems_[name], sentence) == sentence) return;
     problems_changed_ = true;
+    // On a full disk the first steps of each try succeed, so the same problem ends and returns.
+    if (sentence == logged_ && boot_now() - logged_at_ < kLogAgainAfter) return;
+    logged_ = sentence;
+    logged_at_ = boot_now();
     note(NoteLevel::warning, "a database of the group is not up to date", {{"reason", sentence}});
 }
 

@@ -67,6 +67,8 @@ class Ledger {
     std::unordered_map<std::string, KnownFile> files_;
     std::map<std::string, std::string> problems_;
     bool files_changed_ = false;
+    std::string logged_;  // the last problem that was logged
+    Instant logged_at_;
     bool problems_changed_ = true;
     Instant files_saved_;
     Instant problems_saved_;

@@ -248,3 +248,13 @@ def a_rule_that_a_full_disk_refused_is_kept_later(lab):
         lab.spawn([lab.build + '/tanistd', '--config', 'service.toml'], 'a.log')
         eventually(lambda: 'will not know' in open('a.log').read())
     eventually(lambda: os.path.exists('a/x.db-tanist/rule'))
+
+
+@case
+def a_pack_on_a_full_disk_warns_once_for_many_tries(lab):
+    lab.small_disk('a'), create('a/x.db'), lab.cluster()
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO ballast VALUES(randomblob(5000000))')
+        with full_disk('a'):
+            (before := lab.bytes_read('a')), db.close(), eventually(lambda: lab.bytes_read('a') > before + 50_000_000)
+            assert open('a.log').read().count('.group: database or disk is full') == 1
