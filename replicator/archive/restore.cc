@@ -230,14 +230,15 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
     return plan;
 }
 
-// A pack's schema fits into page 1, and has this table (group/pack.cc).
+// A pack's schema fits into page 1, and has this table (group/pack.cc). A row of the schema begins
+// with type, name and table name, so neither a longer name nor a mention in SQL matches.
 Result<bool> holds_pack(const std::string& copy) {
     const File file = TANIST_TRY(File::open(copy, File::Mode::read));
     DatabaseHeader header{};
     TANIST_TRY(file.read_at(0, header));
     Bytes page(page_bytes_in(header));
     TANIST_TRY(file.read_at(0, page));
-    return std::string(page.begin(), page.end()).find("CREATE TABLE tanist_group_") !=
+    return std::string(page.begin(), page.end()).find("tabletanist_group_1tanist_group_1") !=
            std::string::npos;
 }
 

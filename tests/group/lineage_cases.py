@@ -110,3 +110,10 @@ def a_pack_without_its_origin_fills_no_single_database(lab):
     lose(lab, 'a'), os.remove(*glob.glob('archive/*/origin'))
     assert 'is of a group' in str(lab.tanist('restore', 'archive', 'a/x.db'))
     assert 'archive of a group' in lab.refusal('--db', 'a/x.db', *filling(lab)) and not os.path.exists('a/x.db')
+
+
+@case
+def a_database_without_its_origin_is_no_pack_for_a_similar_table(lab):
+    create('a/x.db', 1), run('a/x.db', 'CREATE TABLE tanist_group_10(v /* CREATE TABLE tanist_group_1(patterns) */)')
+    lab.must('init', 'a/x.db'), start(lab, 'a'), lab.wait_archived('a/x.db'), lose(lab, 'a'), os.remove(*glob.glob('archive/*/origin'))
+    assert restored(lab) == [1]
