@@ -198,3 +198,13 @@ def a_transaction_that_read_before_a_change_of_voters_writes_after_it(lab):
 def a_kill_right_after_an_election_leaves_no_gap(lab):
     elect(lab, 'aw', 'async'), restart(lab, 'a'), lab.leader(), lab.kill('a'), lab.start('a'), lab.leader()
     assert 'nothing captured' not in open('a.log').read()
+
+
+@case
+def a_forced_primary_that_is_listed_with_nofailover_keeps_its_priority(lab):
+    def listed():
+        return [(one['nofailover'], one['priority']) for one in (lab.must('status', 'b')['failover'] or {}).get('voters', ()) if one['self']]
+    elect(lab, 'abw', 'async'), restart(lab, 'b', '--nofailover', 'true', '--priority', '0'), eventually(lambda: listed() == [(True, 0)])
+    lab.leader(), lab.streams('a'), lab.kill('a', 'w'), restart(lab, 'b'), eventually(lambda: 'no primary is known' in lab.problems('b'))
+    lab.fail_over(), eventually(lambda: 'does not answer' in lab.must('status', 'b')['notice'], 'it has looked for changes')
+    assert lab.leader() == 'b' and listed() == [(True, 0)]
