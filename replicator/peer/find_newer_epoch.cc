@@ -21,7 +21,8 @@ Nanos patience_of(const Settings& settings) {
 }  // namespace
 
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
-                                                   const NodeFile& self, Furthest* furthest) {
+                                                   const NodeFile& self, Furthest* furthest,
+                                                   Nanos patience) {
     auto members = TANIST_TRY(read_other_members(layout));
     for (const std::string& endpoint : settings.replicas) {
         members.push_back({.name = endpoint, .endpoint = endpoint, .plain = true});
@@ -33,7 +34,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     std::optional<Superseded> highest;
     const bool is_urgent = !self.moved && self.role != Role::fenced;
     const auto answers =
-        poll_status(layout, settings, members, is_urgent ? patience_of(settings) : kPollPatience);
+        poll_status(layout, settings, members, is_urgent ? patience_of(settings) : patience);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.asked && answer.asked.error().code == Errc::io) return answer.asked.error();

@@ -28,10 +28,10 @@ struct Furthest {
     std::vector<PolledStatus> silent;  // members that may lead, and gave no status
 };
 
-// Errors: those of reading the member list.
+// `patience` applies to a node that is fenced or moved. Errors: those of reading the member list.
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
-                                                   const NodeFile& self,
-                                                   Furthest* furthest = nullptr);
+                                                   const NodeFile& self, Furthest* furthest,
+                                                   Nanos patience = kPollPatience);
 
 // A restored directory may have keys from before a rotation. Its primary would then never hear of a
 // newer epoch. So this fences `node` if it was moved, a member runs, and none has shown its log.

@@ -1,5 +1,7 @@
 """Answers that programs act on: lag, role, waits and hooks."""
 import resource
+import signal
+import threading
 
 from groups import *
 from sync_cases import A, B, set_up
@@ -161,3 +163,10 @@ def a_fenced_group_tells_its_position(lab):
     assert is_at_end()
     lab.stop('a'), lab.start('a')
     assert is_at_end()
+
+
+@case
+def unfence_waits_for_a_member_that_is_slow(lab):
+    create(A), set_up(lab), lab.must('fence', A), lab.nodes['b'].send_signal(signal.SIGSTOP)
+    threading.Timer(2, lab.nodes['b'].send_signal, [signal.SIGCONT]).start()
+    lab.must('unfence', A), insert(lab.connect(A), 1), shows(B, 1)

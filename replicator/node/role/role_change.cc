@@ -22,6 +22,8 @@ constexpr const char* kFenceIsUnwritten =
 
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
+// A member on a busy machine must not lead the operator to `unfence --force`.
+constexpr Nanos kUnfencePatience = 5s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
 constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
@@ -247,18 +249,20 @@ bool RoleChange::is_fenced_by_operator() const {
 Status RoleChange::unfence(const std::string& who, bool force) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     if (!is_fenced()) return ok_status();
+    // A voter still needs its lease. Nothing else stops a manual primary.
+    const bool needs_answers = !force && !site_.host.epoch_guard().votes();
     Furthest heard;
-    auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &heard));
+    auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &heard,
+                                            needs_answers ? kUnfencePatience : kPollPatience));
     if (news) {
         site_.host.superseded(*news);
         return refused(news->by + " knows a primary of epoch " + std::to_string(news->epoch.value) +
                        "; this node becomes its replica");
     }
-    // A voter still needs its lease. Nothing else stops a manual primary.
     for (const PolledStatus& member : heard.silent) {
         const auto report = site_.control.peer_at(member.endpoint);
         const bool follows = member.runs && report && report->state == PeerState::streaming;
-        if (follows || force || site_.host.epoch_guard().votes()) continue;
+        if (follows || !needs_answers) continue;
         return refused(
             member.endpoint +
             " does not answer, and may be the primary by now; start it, or see "
