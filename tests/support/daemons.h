@@ -2,6 +2,7 @@
 // engine and a replica, what they say, how they exit, whether the two databases are the same.
 #pragma once
 
+#include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <sys/wait.h>
@@ -115,6 +116,18 @@ class Daemon {
     bool ready_ = false;
     std::string endpoint_;
 };
+
+// Copies all files of `db` into the new folder `to`, as a snapshot of the disk does. The daemon
+// stands still meanwhile, because it removes an unused WAL and renames files at any time.
+inline void copy_node(const TempDir& dir, const Daemon& daemon, const std::string& db,
+                      const std::string& to) {
+    siginfo_t stopped{};
+    ::kill(daemon.pid(), SIGSTOP);
+    ::waitid(P_PID, static_cast<id_t>(daemon.pid()), &stopped, WSTOPPED | WEXITED | WNOWAIT);
+    const Outcome copied = shell(dir, "sh -c 'mkdir " + to + " && cp -r " + db + "* " + to + "'");
+    ::kill(daemon.pid(), SIGCONT);
+    if (copied.code != 0) throw std::runtime_error(copied.text);
+}
 
 // The committed content of a database; byte 18, the write version, differs on a replica.
 inline std::string image_of(const std::string& path) {

@@ -16,8 +16,7 @@ namespace fs = std::filesystem;
 TEST_CASE("clone: the clone of a primary does not get its replica while both live") {
     Pair pair("CREATE TABLE t(x); INSERT INTO t VALUES(1)");
     REQUIRE(pair.equal_soon());
-    fs::create_directory(pair.dir.path("clone"));
-    REQUIRE(shell(pair.dir, "cp -r app.db app.db-wal app.db-tanist clone").code == 0);
+    copy_node(pair.dir, pair.engine, "app.db", "clone");
     REQUIRE(shell(pair.dir, kTanist + " init --keep clone/app.db").code == 0);
     SUBCASE("in the same boot") {}
     SUBCASE("after a boot, which begins an epoch") {
@@ -43,7 +42,7 @@ TEST_CASE("clone: the clone of a primary does not get its replica while both liv
 }
 
 TEST_CASE_FIXTURE(Trio, "clone: the clone of a member does not start while the member lives") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r b.db* clone'").code == 0);
+    copy_node(dir, b.daemon, "b.db", "clone");
     must("init --keep clone/b.db");
     const std::vector<std::string> arguments = {"--db", dir.path("clone/b.db"), "--listen",
                                                 b.endpoint + "2"};
@@ -53,7 +52,7 @@ TEST_CASE_FIXTURE(Trio, "clone: the clone of a member does not start while the m
 }
 
 TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary is fenced, and its status says why") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
+    copy_node(dir, a.daemon, "a.db", "clone");
     must("init --keep clone/a.db");
     REQUIRE(Daemon(dir, {"--db", dir.path("clone/a.db")}).says("is a copy of the member"));
     CHECK(run("status clone/a.db").says("is a copy of the member"));
@@ -61,7 +60,7 @@ TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary is fenced, and its status
 }
 
 TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary takes no write of an application") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
+    copy_node(dir, a.daemon, "a.db", "clone");
     must("init --keep clone/a.db");
     OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};
     const Layout layout(dir.path("clone/a.db"));
@@ -80,7 +79,7 @@ TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary takes no write of an appl
 }
 
 TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary does not use the lease of its original") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
+    copy_node(dir, a.daemon, "a.db", "clone");
     must("init --keep clone/a.db");
     const Layout layout(dir.path("clone/a.db"));
     Control::open(layout.control(), false, false).value()->lease_deadline_ns = INT64_MAX / 2;

@@ -55,7 +55,9 @@ struct Machine {
     void all_belong_to_nobody() const {
         for (const auto& entry : fs::recursive_directory_iterator(dir.path("home"))) {
             CAPTURE(entry.path().string());
-            CHECK(stat_path(entry.path().string())->owner == kNobody);
+            const Result<FileStat> file = stat_path(entry.path().string());
+            // The engine may have removed or renamed it since the listing.
+            CHECK((file ? file->owner == kNobody : file.error().code == Errc::not_found));
         }
     }
 };
@@ -197,8 +199,7 @@ TEST_CASE_FIXTURE(Machine, "trust: no link in a user's directory makes root writ
 TEST_CASE("trust: a copy of a primary takes nothing over, and can begin a cluster of its own") {
     Pair pair("CREATE TABLE t(x); INSERT INTO t VALUES(1)");
     REQUIRE(pair.equal_soon());
-    fs::create_directory(pair.dir.path("copy"));
-    REQUIRE(shell(pair.dir, "cp -r app.db app.db-wal app.db-tanist copy").code == 0);
+    copy_node(pair.dir, pair.engine, "app.db", "copy");
     const Outcome refused = shell(pair.dir, kTanistd + " --db copy/app.db");
     CHECK(refused.code == 3);
     CHECK_MESSAGE(refused.says("if the original primary is lost"), refused.text);
