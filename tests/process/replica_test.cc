@@ -1,6 +1,7 @@
 // A replica daemon that is killed, stopped and started again. TANIST_TEST_KILLS and
 // TANIST_TEST_MIB make the tests longer; see docs/testing.md.
 #include <doctest/doctest.h>
+#include <sys/resource.h>
 
 #include <atomic>
 #include <cstdlib>
@@ -167,6 +168,10 @@ TEST_CASE("replica: killed in the middle of a delta sync, only what is missing t
     const int64_t mib = setting("TANIST_TEST_MIB", 48);
     fill(pair.primary(), mib);
     pair.start_replica();
+    // The sync cannot end before the kill, however late that comes.
+    const rlim_t most = (static_cast<rlim_t>(mib) << 20) / 10 * 9;
+    const rlimit file_bytes{most, most};
+    REQUIRE(::prlimit(pair.daemon().pid(), RLIMIT_FSIZE, &file_bytes, nullptr) == 0);
     pair.start_engine();
     const std::string staged = pair.replica() + "-tanist/base/pages";
     const auto half = static_cast<uintmax_t>(mib) << 19;
@@ -189,10 +194,12 @@ TEST_CASE("replica: while it is stopped the application goes on, and it catches 
     ReplicaFixture pair;
     pair.start_replica();
     Writer writer(pair.primary());
+    writer.replica_has(0);
     pair.start_engine();
     REQUIRE(pair.replica_answers("SELECT count(*) > 0 FROM t", 1));
     pair.daemon().signal(SIGSTOP);
     const int64_t before = writer.commits();
+    writer.replica_has(before);
     REQUIRE(eventually([&] { return writer.commits() > before + 3000; }));
     CHECK(status_kib(pair.engine().pid(), "VmRSS") < 64 * 1024);
     pair.daemon().signal(SIGCONT);
@@ -208,9 +215,11 @@ TEST_CASE("replica: a slow one costs the application nothing and nobody memory")
     ReplicaFixture pair;
     pair.start_replica();
     Writer writer(pair.primary());
+    writer.replica_has(0);
     pair.start_engine();
     REQUIRE(pair.replica_answers("SELECT count(*) > 0 FROM t", 1));
     const int64_t before = writer.commits();
+    writer.replica_has(before);
     while (writer.commits() < before + 5000) {
         pair.daemon().signal(SIGSTOP);
         ::usleep(45'000);
