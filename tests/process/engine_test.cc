@@ -147,11 +147,11 @@ TEST_CASE("engine: one killed while a process writes is replaced, nothing lost o
     App app(cluster.uri());
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
     insert(app, 50);
-    const uint64_t before = lsn_of(app.ask("PRAGMA tanist_position"));
+    const uint64_t before = lsn_of(app.position());
     const uint64_t gaps_before = gaps(cluster);
     cluster.kill_engine();
     insert(app, 50);
-    CHECK(lsn_of(app.ask("PRAGMA tanist_position")) == before + 50);
+    CHECK(lsn_of(app.position()) == before + 50);
     CHECK(cluster.replica_answers(kCount, "100"));
     CHECK(gaps(cluster) == gaps_before);
 }
@@ -215,7 +215,7 @@ TEST_CASE("engine: tanist_position starts one when none lives, and waits for it"
     Cluster cluster;
     App app(cluster.uri());
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
-    const uint64_t before = lsn_of(app.ask("PRAGMA tanist_position"));
+    const uint64_t before = lsn_of(app.position());
     cluster.kill_engine();
     CHECK(cluster.shell("INSERT INTO t VALUES(1); PRAGMA tanist_position")
               .find(":" + std::to_string(before + 1)) != std::string::npos);
@@ -227,7 +227,7 @@ TEST_CASE("engine: tanist_replicas has a row for each replica, with where it is"
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
     insert(app, 3);
     REQUIRE(cluster.replica_answers(kCount, "3"));
-    const std::string lsn = std::to_string(lsn_of(app.ask("PRAGMA tanist_position")));
+    const std::string lsn = std::to_string(lsn_of(app.position()));
     const std::string wanted = "1 " + cluster.endpoint() + " streaming " + lsn + " " + lsn + " 0 0";
     const auto rows = [&] {
         return app.ask(
@@ -254,13 +254,13 @@ TEST_CASE("engine: a stopped one harms no commit and catches up when it goes on"
     Cluster cluster;
     App app(cluster.uri());
     REQUIRE(app.run("PRAGMA synchronous=NORMAL; CREATE TABLE t(x)") == SQLITE_OK);
-    const uint64_t before = lsn_of(app.ask("PRAGMA tanist_position"));
+    const uint64_t before = lsn_of(app.position());
     const uint64_t gaps_before = gaps(cluster);
     cluster.signal_engine(SIGSTOP);
     insert(app, 3000);
     cluster.signal_engine(SIGCONT);
     CHECK(cluster.replica_answers(kCount, "3000"));
-    CHECK(lsn_of(app.ask("PRAGMA tanist_position")) == before + 3000);
+    CHECK(lsn_of(app.position()) == before + 3000);
     CHECK(gaps(cluster) == gaps_before);
 }
 
@@ -321,7 +321,7 @@ TEST_CASE("engine: four threads and three processes write at once") {
     Cluster cluster;
     App app(cluster.uri());
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
-    const uint64_t before = lsn_of(app.ask("PRAGMA tanist_position"));
+    const uint64_t before = lsn_of(app.position());
     std::vector<pid_t> children;
     for (int i = 0; i < 3; ++i) children.push_back(fork_writer(cluster.uri(), 50));
     std::atomic<int> failures{0};
@@ -338,7 +338,7 @@ TEST_CASE("engine: four threads and three processes write at once") {
     for (const pid_t child : children) CHECK(ended_well(child));
     CHECK(failures == 0);
     CHECK(cluster.replica_answers(kCount, "350"));
-    CHECK(lsn_of(app.ask("PRAGMA tanist_position")) == before + 350);
+    CHECK(lsn_of(app.position()) == before + 350);
 }
 
 TEST_CASE("engine: the last close and a new open leave no gap") {

@@ -148,7 +148,7 @@ TEST_CASE("sync: a writer killed while it waits is settled although nobody write
     CHECK(eventually([&] { return cluster.settled(); }));
     cluster.go_on_replica();
     CHECK(cluster.replica_answers("SELECT count(*) FROM t", "0"));
-    CHECK(cluster.replica_is_at(app.ask("PRAGMA tanist_position")));
+    CHECK(cluster.replica_is_at(app.position()));
 }
 
 TEST_CASE("sync: an engine killed while a commit waits is replaced, and the commit confirmed") {
@@ -232,7 +232,7 @@ TEST_CASE("sync: received:1 is met by a replica, and not without one") {
     SyncCluster cluster;
     App app(cluster.uri("&ack=received:1&ack_timeout=1min"));
     REQUIRE_MESSAGE(app.run("CREATE TABLE t(x)") == SQLITE_OK, cluster.why(app));
-    const std::string position = app.ask("PRAGMA tanist_position");
+    const std::string position = app.position();
     const Lsn end{std::stoull(position.substr(position.find(':') + 1))};
     CHECK(cluster.control().acks().point[0].received >= end);
     CHECK(app.ask("PRAGMA tanist_ack_timeout='300ms'") == "300ms");
@@ -297,7 +297,7 @@ TEST_CASE("sync: a new boot begins a new epoch, in the log and for the applicati
     commit_five_and_lose_power(cluster);
     App app(cluster.uri("&ack=durable:1&ack_timeout=1min"));
     REQUIRE_MESSAGE(app.run("INSERT INTO t VALUES(6)") == SQLITE_OK, cluster.why(app));
-    CHECK(app.ask("PRAGMA tanist_position").starts_with("2:"));
+    CHECK(app.position().starts_with("2:"));
     CHECK(cluster.replica_answers("SELECT count(*) FROM t", "6"));
     CHECK(cluster.status_of("replica.db").find("\"epoch\":2") != std::string::npos);
 }
@@ -314,8 +314,12 @@ TEST_CASE("sync: after a power cut, what cannot be found in the log is not taken
         App app(cluster.uri("&ack=durable:1"));
         sqlite3_busy_timeout(app.db(), 0);
         CHECK(app.run("INSERT INTO t VALUES(6)") == SQLITE_BUSY);
-        const std::string said = app.ask("PRAGMA tanist_status") + cluster.engine_log();
-        CHECK_MESSAGE(said.find("app.db-tanist/waited") != std::string::npos, said);
+        const auto said = [&] { return app.ask("PRAGMA tanist_status") + cluster.engine_log(); };
+        const auto has_verdict = [&] {
+            return said().find("app.db-tanist/waited") != std::string::npos;
+        };
+        CHECK_MESSAGE(eventually(has_verdict), said());
+        CHECK(app.run("INSERT INTO t VALUES(6)") == SQLITE_BUSY);
     }
     CHECK(cluster.replica_answers("SELECT count(*) FROM t", "5"));
     std::filesystem::remove(cluster.path("app.db-tanist/waited"));

@@ -88,6 +88,15 @@ class App {
         sqlite3_finalize(statement);
         return answer;
     }
+    // The PRAGMA gives the engine only 2 s, which one slow fsync may use up.
+    std::string position() {
+        std::string answer;
+        eventually([&] {
+            answer = ask("PRAGMA tanist_position");
+            return answer.find("does not answer") == std::string::npos;
+        });
+        return answer;
+    }
     std::string sentence() { return sqlite3_errmsg(db_); }
     sqlite3* db() { return db_; }
     int opened = 0;

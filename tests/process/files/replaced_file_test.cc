@@ -29,6 +29,12 @@ void copy_over(const std::string& from, const std::string& to) {
     fs::copy_file(from, to, fs::copy_options::overwrite_existing);
 }
 
+// A close gives a silent engine only 1 s, so docs/files.md asks for this wait before a restore.
+void run_and_close(const Cluster& cluster, const std::string& sql) {
+    cluster.shell(sql);
+    REQUIRE(is_one_file(cluster.primary()));
+}
+
 uint64_t gaps(const Cluster& cluster) {
     auto control = Control::open(Layout(cluster.primary()).control(), false, false);
     REQUIRE(control.ok());
@@ -47,7 +53,8 @@ TEST_CASE("file: what lies beside the closed database is not needed in a copy of
 
 TEST_CASE("file: one that takes the place of the closed database reaches the replica") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old'); CREATE INDEX i ON t(x)");
+    run_and_close(cluster,
+                  "CREATE TABLE t(x); INSERT INTO t VALUES('old'); CREATE INDEX i ON t(x)");
     REQUIRE(cluster.replica_answers(kShow, "old"));
     SUBCASE("copied over it") { copy_over(another(cluster), cluster.primary()); }
     SUBCASE("moved over it") { fs::rename(another(cluster), cluster.primary()); }
@@ -66,7 +73,7 @@ TEST_CASE("file: one that takes the place of the closed database reaches the rep
 
 TEST_CASE("file: one that nobody has opened since it was replaced reaches the replica") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     REQUIRE(cluster.replica_answers(kShow, "old"));
     copy_over(another(cluster), cluster.primary());
     CHECK(cluster.replica_answers(kShow, "restored"));
@@ -74,7 +81,7 @@ TEST_CASE("file: one that nobody has opened since it was replaced reaches the re
 
 TEST_CASE("file: a database that is deleted and made anew reaches the replica") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     REQUIRE(cluster.replica_answers(kShow, "old"));
     fs::remove(cluster.primary());
     cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('new')");
@@ -138,7 +145,7 @@ TEST_CASE("file: a connection to a database that was deleted may not write any m
 
 TEST_CASE("file: the replica follows if -wal and -shm are deleted between two programs") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     REQUIRE(cluster.replica_answers(kShow, "old"));
     for (const char* end : {"-wal", "-shm"}) fs::remove(cluster.primary() + end);
     cluster.shell("INSERT INTO t VALUES('new')");
@@ -197,7 +204,7 @@ TEST_CASE("file: a change that is no restore costs no commit") {
 
 TEST_CASE("file: bytes that are written into the open file reach the replica after the close") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     {
         App app(cluster.uri("&ack=applied:1"));
         REQUIRE(app.run("CREATE TABLE u(x)") == SQLITE_OK);
@@ -210,7 +217,7 @@ TEST_CASE("file: bytes that are written into the open file reach the replica aft
 // The backup has the size and the bytes of the file that it replaces.
 TEST_CASE("file: a restore takes back the commits that the engine has not written back yet") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('restored')");
+    run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('restored')");
     copy_over(cluster.primary(), cluster.path("backup.db"));
     stock(cluster.primary(), "INSERT INTO t VALUES('later')");
     REQUIRE(cluster.replica_answers(kShow, "restored,later"));
@@ -220,7 +227,7 @@ TEST_CASE("file: a restore takes back the commits that the engine has not writte
 
 TEST_CASE("file: a commit after a restore under a running program is kept") {
     Cluster cluster;
-    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     {
         App app(cluster.uri());
         REQUIRE(app.ask("SELECT count(*) FROM sqlite_schema") == "1");

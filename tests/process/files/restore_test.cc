@@ -85,8 +85,13 @@ struct Archived {
     }
     // Returns the position of the commit.
     std::string commit(int bytes = 10) const {
-        const Outcome done = program("INSERT INTO t VALUES(randomblob(" + std::to_string(bytes) +
-                                     ")); SELECT tanist_position()");
+        Outcome done = program("INSERT INTO t VALUES(randomblob(" + std::to_string(bytes) +
+                               ")); SELECT tanist_position()");
+        // The function gives the engine only 2 s, which one slow fsync may use up.
+        eventually([&] {
+            if (done.says("does not answer")) done = program("SELECT tanist_position()");
+            return !done.says("does not answer");
+        });
         REQUIRE_MESSAGE(done.code == 0, done.text);
         return done.text.substr(0, done.text.find('\n'));
     }
@@ -484,7 +489,9 @@ TEST_CASE("archive: the history goes on with the new primary, and keeps what it 
 TEST_CASE("archive: a replica makes the bases after the first") {
     ArchivedTrio trio("100ms");
     REQUIRE(eventually([&] { return trio.a.writes() && trio.bases() > 1; }));
-    CHECK((trio.b.daemon.says("a base is archived") || trio.c.daemon.says("a base is archived")));
+    CHECK(eventually([&] {
+        return trio.b.daemon.says("a base is archived") || trio.c.daemon.says("a base is archived");
+    }));
     CHECK(!trio.a.daemon.says("differs"));
     for (TrioNode* node : {&trio.a, &trio.b, &trio.c}) node->daemon.stop();
     fs::remove(files_in(trio.archive, "/base/").front());
