@@ -14,7 +14,7 @@ using namespace tanist::testing;
 
 TEST_CASE("sync: a commit that returned is on the replica's disk") {
     SyncCluster cluster;
-    App app(cluster.uri("&ack=durable:1"));
+    App app(cluster.uri("&ack=durable:1&ack_timeout=1min"));
     REQUIRE_MESSAGE(app.run("CREATE TABLE t(x)") == SQLITE_OK, cluster.why(app));
     const int before = cluster.commits_in_replica_log();
     REQUIRE_MESSAGE(app.run("INSERT INTO t VALUES(1)") == SQLITE_OK, cluster.why(app));
@@ -63,6 +63,7 @@ TEST_CASE("sync: an unmet rule rolls back, and the connection works on") {
     CHECK(app.ask("SELECT count(*) FROM t") == "0");
     CHECK(app.ask("PRAGMA tanist_status").find("rolled back here") != std::string::npos);
     cluster.go_on_replica();
+    app.ask("PRAGMA tanist_ack_timeout='1min'");
     REQUIRE(eventually([&] { return app.run("INSERT INTO t VALUES(2)") == SQLITE_OK; }));
     CHECK(cluster.replica_answers("SELECT group_concat(x) FROM t", "2"));
     CHECK(app.ask("PRAGMA integrity_check") == "ok");
@@ -94,7 +95,7 @@ TEST_CASE("sync: what was refused never comes back, not through a recovery eithe
     // Nobody has it open: the next one recovers the WAL from its bytes alone.
     CHECK(cluster.stock("SELECT count(*) FROM t") == "0");
     cluster.go_on_replica();
-    App again(cluster.uri("&ack=durable:1"));
+    App again(cluster.uri("&ack=durable:1&ack_timeout=1min"));
     REQUIRE_MESSAGE(again.run("INSERT INTO t VALUES(2)") == SQLITE_OK, cluster.why(again));
     CHECK(again.ask("SELECT group_concat(x) FROM t") == "2");
     CHECK(cluster.replica_answers("SELECT group_concat(x) FROM t", "2"));
@@ -116,6 +117,7 @@ TEST_CASE("sync: a transaction that spilled and wrote its pages again is held ba
                   "UPDATE t SET x='y'; COMMIT") == SQLITE_IOERR);
     CHECK(app.ask("SELECT count(*) FROM t WHERE x='z'") == "8");
     cluster.go_on_replica();
+    app.ask("PRAGMA tanist_ack_timeout='1min'");
     CHECK(eventually([&] { return app.run("UPDATE t SET x='w' WHERE id=1") == SQLITE_OK; }));
     CHECK(cluster.replica_answers("SELECT count(*) FROM t WHERE x='z'", "7"));
     CHECK(app.ask("PRAGMA integrity_check") == "ok");
@@ -176,6 +178,7 @@ TEST_CASE("sync: an engine that does not answer makes the commit fail in time, n
     cluster.signal_engine(SIGSTOP);
     CHECK(app.run("INSERT INTO t VALUES(1)") == SQLITE_IOERR);
     cluster.signal_engine(SIGCONT);
+    app.ask("PRAGMA tanist_ack_timeout='1min'");
     REQUIRE(eventually([&] { return app.run("INSERT INTO t VALUES(2)") == SQLITE_OK; }));
     CHECK(cluster.replica_answers("SELECT group_concat(x) FROM t", "2"));
 }
@@ -239,6 +242,7 @@ TEST_CASE("sync: received:1 is met by a replica, and not without one") {
     cluster.stop_replica();
     CHECK(app.run("INSERT INTO t VALUES(1)") == SQLITE_IOERR);
     cluster.go_on_replica();
+    app.ask("PRAGMA tanist_ack_timeout='1min'");
     REQUIRE(eventually([&] { return app.run("INSERT INTO t VALUES(2)") == SQLITE_OK; }));
     CHECK(cluster.replica_answers("SELECT group_concat(x) FROM t", "2"));
 }

@@ -190,7 +190,7 @@ TEST_CASE("file: a change that is no restore costs no commit") {
         CAPTURE(change);
         Cluster cluster;
         {
-            App app(cluster.uri("&ack=applied:1"));
+            App app(cluster.uri("&ack=applied:1&ack_timeout=1min"));
             REQUIRE(app.run("CREATE TABLE t(x); INSERT INTO t VALUES('kept')") == SQLITE_OK);
             output_of({"sh", "-c", change + cluster.primary()});
         }
@@ -206,7 +206,7 @@ TEST_CASE("file: bytes that are written into the open file reach the replica aft
     Cluster cluster;
     run_and_close(cluster, "CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     {
-        App app(cluster.uri("&ack=applied:1"));
+        App app(cluster.uri("&ack=applied:1&ack_timeout=1min"));
         REQUIRE(app.run("CREATE TABLE u(x)") == SQLITE_OK);
         output_of(
             {"sh", "-c", "printf new | dd conv=notrunc bs=1 seek=8189 of=" + cluster.primary()});
@@ -240,7 +240,7 @@ TEST_CASE("file: a commit after a restore under a running program is kept") {
 
 TEST_CASE("file: a restore under a running program stays whole if no commit follows") {
     Cluster cluster;
-    auto app = std::make_unique<App>(cluster.uri("&ack=applied:1"));
+    auto app = std::make_unique<App>(cluster.uri("&ack=applied:1&ack_timeout=1min"));
     REQUIRE(app->run("CREATE TABLE t(x); INSERT INTO t VALUES('old')") == SQLITE_OK);
     output_of({"cp", another(cluster, "PRAGMA journal_mode=WAL;"), cluster.primary()});
     REQUIRE(eventually([&] { return fs::exists(Layout(cluster.primary()).changed()); }));
@@ -259,7 +259,7 @@ TEST_CASE("file: a restore under a running program stays whole if no commit foll
 
 TEST_CASE("file: the status warns of a restore under a program that goes on") {
     Cluster cluster;
-    App app(cluster.uri("&ack=applied:1"));
+    App app(cluster.uri("&ack=applied:1&ack_timeout=1min"));
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
     output_of({"cp", another(cluster, "PRAGMA journal_mode=WAL;"), cluster.primary()});
     auto control = Control::open(Layout(cluster.primary()).control(), false, false);

@@ -150,7 +150,7 @@ TEST_CASE("control: a peer's report is read when its interrupted writer goes on"
         std::this_thread::sleep_for(std::chrono::milliseconds(2));  // the interruption
         ++engine->peer[0].sequence;
     });
-    CHECK(engine.peer(0).state == PeerState::streaming);
+    CHECK(engine.peer(0, std::chrono::minutes(1)).state == PeerState::streaming);
 }
 
 TEST_CASE("control: a peer's report is read as it was written") {

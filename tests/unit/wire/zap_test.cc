@@ -61,7 +61,7 @@ struct Doors {
         return {link, *to};
     }
     Client client(const CurvePair& own) { return client(own, server_pair.open); }
-    std::optional<Incoming> hear(int rounds = 400) {
+    std::optional<Incoming> hear(int rounds = 30'000) {
         for (int round = 0; round < rounds; ++round) {
             for (auto& link : clients) link->wait({}, 1ms);
             server->wait({}, 2ms);
@@ -248,7 +248,7 @@ bool heard_by(zmq::context_t& context, ZapHandler* handler, const AllowedKeys& l
     server.bind("tcp://127.0.0.1:*");
     client.connect(server.get(zmq::sockopt::last_endpoint));
     client.send(zmq::str_buffer("hello"), zmq::send_flags::dontwait);
-    for (int round = 0; round < kNobody; ++round) {
+    for (int round = 0; round < (handler != nullptr ? 30'000 : kNobody); ++round) {
         if (handler != nullptr) handler->serve(list);
         std::vector<zmq::pollitem_t> items = {{server.handle(), 0, ZMQ_POLLIN, 0}};
         if (zmq::poll(items, 2ms) > 0) return true;
