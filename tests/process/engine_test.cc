@@ -13,6 +13,7 @@
 
 #include "replicator/sqlite/wal_index.h"
 #include "tests/support/cluster.h"
+#include "tests/support/quick_disk.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -212,6 +213,7 @@ TEST_CASE("engine: a first commit of a new WAL, cut short with everybody else, m
 }
 
 TEST_CASE("engine: tanist_position starts one when none lives, and waits for it") {
+    const QuickDisk disk;  // the PRAGMA waits 2 s
     Cluster cluster;
     App app(cluster.uri());
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
@@ -265,6 +267,7 @@ TEST_CASE("engine: a stopped one harms no commit and catches up when it goes on"
 }
 
 TEST_CASE("engine: the WAL stays bounded under a steady writer") {
+    const QuickDisk disk;  // the writer waits 200 ms at most for a write-back
     Cluster cluster;
     App app(cluster.uri());
     REQUIRE(app.run("PRAGMA synchronous=NORMAL; CREATE TABLE t(x)") == SQLITE_OK);

@@ -7,6 +7,7 @@
 #include "replicator/shm/control_block.h"
 #include "tests/support/application.h"
 #include "tests/support/daemons.h"
+#include "tests/support/quick_disk.h"
 #include "tests/support/trio.h"
 
 using namespace tanist;
@@ -59,7 +60,10 @@ TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary is fenced, and its status
     CHECK(json("status clone/a.db")["role"] == "fenced");
 }
 
-TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary takes no write of an application") {
+// The write waits 1.5 s for the engine's verdict.
+struct QuickTrio : QuickDisk, Trio {};
+
+TEST_CASE_FIXTURE(QuickTrio, "clone: the clone of a primary takes no write of an application") {
     copy_node(dir, a.daemon, "a.db", "clone");
     must("init --keep clone/a.db");
     OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};

@@ -7,6 +7,7 @@
 #include "tests/support/application.h"
 #include "tests/support/cluster.h"
 #include "tests/support/daemons.h"
+#include "tests/support/quick_disk.h"
 #include "tests/support/stock_program.h"
 
 using namespace tanist;
@@ -44,6 +45,7 @@ uint64_t gaps(const Cluster& cluster) {
 }  // namespace
 
 TEST_CASE("file: what lies beside the closed database is not needed in a copy of it") {
+    const QuickDisk disk;  // the close waits 1 s
     Cluster cluster;
     cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('one')");
     fs::copy_file(cluster.primary(), cluster.path("copy.db"));
