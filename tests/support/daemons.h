@@ -65,6 +65,16 @@ inline Outcome shell(const TempDir& dir, const std::string& command) {
     return outcome;
 }
 
+// A replica shows its primary's data some fsyncs before its sync ends. Until then it refuses this.
+inline void export_after_sync(const TempDir& dir, const std::string& arguments) {
+    Outcome done;
+    eventually([&] {
+        done = shell(dir, kTanist + " diverged export " + arguments);
+        return !done.says("repeat it after the sync");
+    });
+    if (done.code != 0) throw std::runtime_error(done.text);
+}
+
 // A tanistd that was started and is ready, or has ended.
 class Daemon {
   public:

@@ -53,7 +53,7 @@ struct Discarded {
         export_to("lost.db");
     }
     void export_to(const std::string& file) {
-        trio.must("diverged export a.db " + name + " " + file);
+        export_after_sync(trio.dir, "a.db " + name + " " + file);
         out = trio.dir.path(file);
     }
     std::string ask(const std::string& sql) const { return StockSqlite(out).ask(sql); }

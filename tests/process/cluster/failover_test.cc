@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(Trio, "promote: rows that the old primary took without its dae
     a.start(dir);
     REQUIRE(equal_soon(b, {&a}));
     const std::string name = json("diverged list a.db")["diverged"][0]["name"];
-    must("diverged export a.db " + name + " lost.db");
+    export_after_sync(dir, "a.db " + name + " lost.db");
     CHECK(StockSqlite(dir.path("lost.db")).ask("SELECT here FROM tanist_row") == "only here");
 }
 
@@ -179,7 +179,7 @@ TEST_CASE("promote: the old primary comes back as a replica, its lost commits sa
     CHECK(list[0]["common_proved"] == true);
     const std::string name = list[0]["name"];
     CHECK(trio.json("diverged show a.db " + name)["list"].size() == 1);
-    trio.must("diverged export a.db " + name + " lost.db");
+    export_after_sync(trio.dir, "a.db " + name + " lost.db");
     const std::string pages =
         StockSqlite(trio.dir.path("lost.db"))
             .ask(

@@ -123,7 +123,7 @@ struct DamagedTrio : Trio {
         const auto saved = json("diverged list " + node.db)["diverged"];
         REQUIRE_MESSAGE(saved.size() == 1, node.daemon.said());
         const std::string tail = node.db + " " + saved[0]["name"].get<std::string>();
-        must("diverged export " + tail + " lost.db");
+        export_after_sync(dir, tail + " lost.db");
         return run("diverged show " + tail).text + file_text(dir.path("lost.db"));
     }
 };
@@ -314,7 +314,7 @@ TEST_CASE_FIXTURE(DamagedTrio, "damaged log: commits that only the database has 
     REQUIRE(equal_soon(b, {&a, &c}));
     const auto saved = json("diverged list a.db")["diverged"];
     REQUIRE(saved.size() == 1);
-    must("diverged export a.db " + saved[0]["name"].get<std::string>() + " lost.db");
+    export_after_sync(dir, "a.db " + saved[0]["name"].get<std::string>() + " lost.db");
     CHECK(file_text(dir.path("lost.db")).find("lost in a") != std::string::npos);
 }
 

@@ -348,7 +348,7 @@ struct Restored : Pair {
         std::string values;
         for (const auto& tail : list["diverged"]) {
             const std::string name = tail["name"];
-            shell(dir, kTanist + " diverged export replica.db " + name + " " + name);
+            export_after_sync(dir, "replica.db " + name + " " + name);
             values += StockSqlite(dir.path(name))
                           .ask(
                               "SELECT group_concat(here) FROM (SELECT here FROM tanist_row ORDER "
