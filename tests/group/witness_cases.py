@@ -143,7 +143,8 @@ def a_replica_and_a_witness_that_return_empty_count_for_no_majority(lab):
 
 @case
 def voters_with_a_witness_are_founded_anew_during_a_rotation(lab):
-    keyed_cluster(lab, 'abw', *AUTOMATIC, ack='durable:1'), takes_writes(lab, 'a'), lab.kill('w'), (old := key(lab, 'b'))
+    keyed_cluster(lab, 'abw', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(voters(lab, node) == 3 for node in 'abw'))
+    takes_writes(lab, 'a'), lab.kill('w'), (old := key(lab, 'b'))
     lab.must('keys', 'rotate', 'b'), eventually(lambda: old not in str(lab.must('status', 'b')['members'])), lab.kill('a', 'b')
     for node in 'wba':
         lab.must('members', 'forget-voters', node), lab.start(node)
