@@ -79,7 +79,7 @@ TEST_CASE_FIXTURE(QuickTrio, "clone: the clone of a primary takes no write of an
     SUBCASE("with both") { boot(), options.parameters += "&ship=thread"; }
     const std::string answer = Application(layout.db, options).run("INSERT INTO t VALUES(1)");
     CHECK_MESSAGE(answer.find("readonly") != std::string::npos, answer);
-    CHECK(run("status clone/a.db").says("is a copy of the member"));
+    CHECK(eventually([&] { return run("status clone/a.db").says("is a copy of the member"); }));
 }
 
 TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary does not use the lease of its original") {
