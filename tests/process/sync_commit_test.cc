@@ -252,6 +252,7 @@ TEST_CASE("sync: a replica restarted with a held-back commit shows it only when 
     SyncCluster cluster(true);
     App app(cluster.uri("&ack=durable:2&ack_timeout=1min"));
     REQUIRE_MESSAGE(app.run("CREATE TABLE t(x)") == SQLITE_OK, cluster.why(app));
+    REQUIRE(cluster.replica_answers("SELECT count(*) FROM t", "0"));
     const int before = cluster.commits_in_replica_log();
     cluster.stop_second();
     int rc = -1;
