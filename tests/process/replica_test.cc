@@ -53,6 +53,7 @@ class Writer {
     // From now on it stays within a quarter of the log. On a busy machine the replica would
     // otherwise fall out of the log, and need a sync.
     void replica_has(int64_t commits) { limit_.store(commits + kCommitsAhead); }
+    void pause_after(int64_t more) { limit_.store(commits_.load() + more); }
     int64_t commits() const { return commits_.load(); }
     int64_t failures() const { return failures_.load(); }
 
@@ -243,9 +244,11 @@ TEST_CASE("replica: one that stays away longer than the log reaches back gets a 
     pair.start_engine({"--log-segment-bytes", "1MiB", "--log-bytes-max", "4MiB"});
     REQUIRE(pair.replica_answers("SELECT count(*) FROM t", before));
     pair.daemon().kill();
-    Writer writer(pair.primary());
     const uint64_t had = read_engine_totals(pair.primary()).lsn;
+    Writer writer(pair.primary());
+    writer.pause_after(2000);  // several times the log
     REQUIRE(eventually([&] { return read_engine_totals(pair.primary()).log_first > had + 1; }));
+    writer.pause_after(2000);
     pair.start_replica();
     const int64_t commits = before + writer.stop();
     CHECK(writer.failures() == 0);
