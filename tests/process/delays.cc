@@ -1,7 +1,9 @@
 // Preloaded into a test and its processes, it shows whether the test depends on timing.
-//   $TANIST_DELAY_MS: the longest random delay around a signal, and before some starts of a process.
-//   $TANIST_STALL_MS: in every five seconds, all syncs of the machine wait for this long.
+//   $TANIST_DELAY_MS: the longest random delay around a signal, and before some starts of a
+//   process. $TANIST_STALL_MS: in every five seconds, all syncs of a disk wait for this long.
 #include <dlfcn.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 
 #include <chrono>
 #include <csignal>
@@ -28,7 +30,8 @@ void delay_one_in(uint32_t calls) {
     std::this_thread::sleep_for(1ms * (random() % (milliseconds_in("TANIST_DELAY_MS") + 1)));
 }
 
-void stall() {
+void stall(int fd) {
+    if (struct statfs disk{}; ::fstatfs(fd, &disk) == 0 && disk.f_type == TMPFS_MAGIC) return;
     const auto elapsed = std::chrono::steady_clock::now().time_since_epoch() % kStallEvery;
     std::this_thread::sleep_for(1ms * milliseconds_in("TANIST_STALL_MS") - elapsed);
 }
@@ -52,11 +55,11 @@ extern "C" int kill(pid_t process, int signal) noexcept {
 }
 
 extern "C" int fsync(int fd) {
-    stall();
+    stall(fd);
     return real(fsync, "fsync")(fd);
 }
 
 extern "C" int fdatasync(int fd) {
-    stall();
+    stall(fd);
     return real(fdatasync, "fdatasync")(fd);
 }
