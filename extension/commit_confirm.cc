@@ -154,7 +154,7 @@ bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shi
         }
         if (!end && gets_no_acks) return false;
         const Nanos left = deadline - boot_now();
-        if (end || passes_unconfirmed(control, left.count() <= 0)) break;
+        if (end || passes_unconfirmed(file, left.count() <= 0)) break;
         if (left.count() <= 0) return false;
         if (commit.lsn.value != 0 || control.batch_is_complete()) shipped();
         // An engine that finds nothing new in an empty WAL wakes nobody.
