@@ -522,7 +522,7 @@ Lsn Log::excess_end() const {
     return Lsn(0);
 }
 
-Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable) {
+Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable, Instant until) {
     State& s = *state_;
     s.recent.release_if_idle();
     mark_last_sync();
@@ -550,6 +550,7 @@ Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable) {
                       [&](const State::Unsynced& older) { return older.first == oldest.first(); });
         held -= bytes;
         TANIST_TRY(s.retire(oldest, is_lent));
+        if (next_first > excess && boot_now() >= until) break;
     }
     return stat().first;
 }

@@ -281,6 +281,17 @@ TEST_CASE_FIXTURE(LogFixture, "log: retain keeps what it is told to keep, and th
     CHECK(log->stat().first.value > 1);
 }
 
+TEST_CASE_FIXTURE(LogFixture, "log: without time, retain drops one segment and all of the excess") {
+    append(900);
+    const auto before = log->stat().segments;
+    REQUIRE(log->retain(Lsn(901), 0, Lsn(901), Instant()).ok());
+    CHECK(log->stat().segments == before - 1);
+    options.bytes_max = 100 << 10;
+    REQUIRE(reopen());
+    REQUIRE(log->retain(Lsn(901), 0, Lsn(901), Instant()).ok());
+    CHECK(log->stat().bytes <= options.bytes_max);
+}
+
 TEST_CASE_FIXTURE(LogFixture, "log: the hard bound holds even if records are still needed") {
     append(300);
     options.bytes_max = 100 << 10;
