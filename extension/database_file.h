@@ -136,8 +136,8 @@ struct DatabaseFile {
     // engine has checked the file. The engine also switches a restored file to WAL mode.
     void wait_for_file_check(bool is_in_wal_mode);
     bool file_is_checked = false;
-    // The last close and a restart end the WAL, and with it the list of changed pages. So for a
-    // large database of a group they wait briefly until the engine has looked.
+    // The last close and a checkpoint's restart end the WAL, and its list of changed pages. So for
+    // a large database of a group they wait briefly until the engine has looked.
     void wait_for_packer(bool release);
     // Call after the connection was closed, without any lock left. If it was the last one, waits
     // for at most 1 s until the engine has written the WAL back, as SQLite would have done. A copy

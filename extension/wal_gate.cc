@@ -493,9 +493,8 @@ int WalGate::take_restart(DatabaseFile& file, sqlite3_file* real) {
     if ((exclusive_ & mask_of(kLockWrite, 1)) == 0 || recovers || file.role() == Role::replica) {
         return real_lock(real, kFirstRestartSlot, kRestartSlots, kTake);
     }
-    // The end of a long WAL outlasts a writer's restart, and tells the packer its pages.
-    if (file.in_group() && (for_checkpoint || moment().frame < CommitDrain::kUsefulFrames))
-        file.wait_for_packer(false);
+    // A writer does not wait: with a small wal_autocheckpoint, each commit restarts the WAL.
+    if (file.in_group() && for_checkpoint) file.wait_for_packer(false);
     const bool granted = file.in_group() || (file.control && restart_granted(file, for_checkpoint));
     const bool answers = !granted && file.control && file.engine_answers();
     if (!granted && wal_bytes() <= file.settings.wal_bytes_max * kOverrunFactor) {

@@ -119,6 +119,6 @@ def a_checkpoint_right_after_a_commit_seldom_has_a_file_read_whole(lab):
         return lab.bytes_read('a') - before > 20 << 20
     create('a/x.db', megabytes=20), lab.cluster(), (waiting := lab.waiting('a/x.db', 'received:1'))
     (db := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
-    for mode in 'PASSIVE', 'TRUNCATE':  # on a busy machine, the packer may miss the program's short wait
+    for mode in 'RESTART', 'TRUNCATE':  # on a busy machine, the packer may miss the program's short wait
         eventually(lambda: not any(is_read_whole(mode) for _ in range(20)))
     become_equal('a', 'b')
