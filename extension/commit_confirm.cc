@@ -154,8 +154,9 @@ bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shi
         }
         if (!end && gets_no_acks) return false;
         const Nanos left = deadline - boot_now();
-        if (end || passes_unconfirmed(file, left.count() <= 0)) break;
-        if (left.count() <= 0) return false;
+        const bool degrades = passes_unconfirmed(control, left.count() <= 0);
+        if (end || (degrades && file.role_allows_write())) break;
+        if (degrades || left.count() <= 0) return false;
         if (commit.lsn.value != 0 || control.batch_is_complete()) shipped();
         // An engine that finds nothing new in an empty WAL wakes nobody.
         const bool polls = commit.lsn.value == 0 && commit.moment.frame == 0 && !commit.question;

@@ -118,10 +118,8 @@ bool CommitWait::may_degrade(const Control& control) const {
     return policy_.on_timeout == OnTimeout::degrade && !voters_decide(control);
 }
 
-bool CommitWait::passes_unconfirmed(const DatabaseFile& file, bool timed_out) const {
-    const bool degrades =
-        is_waived(file.control, policy_.rule) || (timed_out && may_degrade(file.control));
-    return degrades && file.may_commit();
+bool CommitWait::passes_unconfirmed(const Control& control, bool timed_out) const {
+    return is_waived(control, policy_.rule) || (timed_out && may_degrade(control));
 }
 
 const char* to_string(LastCommit last) {
@@ -424,7 +422,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
         } else {
             decide_slot(file.control, PreparePhase::refused);
         }
-    } else if (passes_unconfirmed(file, boot_now() >= deadline)) {
+    } else if (file.may_commit() && passes_unconfirmed(file.control, boot_now() >= deadline)) {
         degrade(file);
         end = End::unconfirmed;
     }
@@ -520,7 +518,7 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
         if (const std::optional<End> end = is_here ? met(file, rule, lsn_) : std::nullopt)
             return decide_slot(control, PreparePhase::granted) ? *end : End::refused;
         const Nanos left = deadline - boot_now();
-        if (passes_unconfirmed(file, left.count() <= 0)) {
+        if (passes_unconfirmed(control, left.count() <= 0)) {
             if (!decide_slot(control, PreparePhase::granted)) return End::refused;
             degrade(file);
             return End::unconfirmed;

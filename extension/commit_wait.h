@@ -161,7 +161,7 @@ class CommitWait {
     int sync_wal(DatabaseFile& file, sqlite3_file* database);
     Instant deadline_from(Instant now, const Control& control) const;
     bool may_degrade(const Control& control) const;
-    bool passes_unconfirmed(const DatabaseFile& file, bool timed_out) const;
+    bool passes_unconfirmed(const Control& control, bool timed_out) const;
     void degrade(DatabaseFile& file);
 
     LastCommit last_ = LastCommit::none;

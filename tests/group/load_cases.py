@@ -13,10 +13,10 @@ def join(lab, nodes):
         start(lab, node, *role_of(node)), lab.add(A, node)
 
 
-def start_writer(lab, rule, mode, on_timeout='wait', timeout=PATIENCE):
+def start_writer(lab, rule, mode, on_timeout='wait'):
     """The process prints the error of its commit, or null."""
     return lab.spawn(['env', f'LD_PRELOAD={lab.build}/tanist.so', 'TANIST_ACK=' + rule, 'TANIST_COMMIT_MODE=' + mode,
-                      'TANIST_ON_TIMEOUT=' + on_timeout, f'TANIST_ACK_TIMEOUT={timeout}s', sys.executable, '-c', f"""if 1:
+                      'TANIST_ON_TIMEOUT=' + on_timeout, f'TANIST_ACK_TIMEOUT={PATIENCE}s', sys.executable, '-c', f"""if 1:
         import sqlite3
         try: sqlite3.connect('{A}', {PATIENCE}).executescript('INSERT INTO t VALUES(1)'), print('null')
         except sqlite3.Error as error: print(error.sqlite_errorcode)"""], 'program.log', stdout=subprocess.PIPE)
@@ -73,9 +73,9 @@ def a_fence_lets_no_commit_degrade_behind_a_refused_commit(lab):
 
 @case
 def a_fence_lets_no_visible_commit_degrade(lab):
-    create(A), set_up(lab), lab.kill('b'), (writer := start_writer(lab, 'durable:1', 'pipelined', 'degrade', timeout=10))
-    shows(A, 1), lab.tanist('fence', A)
-    assert json.loads(writer.communicate()[0]) == UNCONFIRMED
+    create(A), set_up(lab), lab.kill('b'), (writer := start_writer(lab, 'durable:1', 'pipelined'))
+    shows(A, 1), lab.tanist('fence', A), lab.must('degrade', A)
+    assert json.loads(writer.communicate(timeout=PATIENCE)[0]) == UNCONFIRMED
 
 
 @case
