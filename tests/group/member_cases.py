@@ -208,3 +208,14 @@ def a_moved_primary_stays_fenced_if_a_slow_member_has_more(lab):
         eventually(lambda: is_read_only('d/x.db'))
     eventually(lambda: lab.must('status', 'd').get('set_back'))
     assert is_read_only('d/x.db') and values('b/x.db') == [1]
+
+
+@case
+def a_moved_primary_stays_fenced_if_only_a_removed_member_follows(lab):
+    keyed_cluster(lab, 'abc'), lab.kill('c', 'a'), lab.fail_over(), os.rename('a', 'd')
+    for name in {one['name'] for one in lab.must('members', 'list', 'b')['members']} - {'b'}:
+        lab.must('members', 'remove', 'b', name)
+    lab.kill('b'), lab.start('b'), lab.serve('a', '--db', 'd/', *lab.options), lab.start('c')
+    eventually(lambda: 'streaming' in [one['state'] for one in lab.must('status', 'd')['replicas']])
+    lab.must('resume', 'd')  # the daemon checks its fence after each command
+    assert 'may be the primary' in str(lab.tanist('unfence', 'd')) and is_read_only('d/x.db')

@@ -81,14 +81,20 @@ Status keep_shown_fence(const Site& site, RunningRole& role) {
     return role.write(node);
 }
 
-// Such a member has accepted this node's key, epoch and history. As at the start, only members that
-// may lead are believed.
-bool is_followed(const Site& site) {
+// A member that streams has accepted this node's key, epoch and history. Any other one that may
+// lead may be the primary by now.
+bool is_followed_by_all(const Site& site) {
     const Result<MemberList> list = read_member_list(site.layout);
-    return list && std::ranges::any_of(list->nodes, [&](const Member& member) {
-               const auto report = site.control.peer_at(member.endpoint);
-               return report && report->state == PeerState::streaming && list->may_lead(member.key);
-           });
+    const Result<std::vector<Member>> others = read_other_members(site.layout);
+    const auto streams = [&](const Member& member) {
+        const auto report = site.control.peer_at(member.endpoint);
+        return report && report->state == PeerState::streaming;
+    };
+    const auto is_no_rival = [&](const Member& member) {
+        return member.witness || !list->may_lead(member.key) || streams(member);
+    };
+    return list && others && std::ranges::any_of(*others, streams) &&
+           std::ranges::all_of(*others, is_no_rival);
 }
 
 }  // namespace
@@ -128,11 +134,12 @@ void RoleChange::maintain() {
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
-    // One answer would have prevented this fence, so silent members do not count. After a failure
-    // the status still names `tanist unfence`, which shows the error.
     if (role_.file().awaits_member && !unwritten_fence_ && role_.engine() &&
-        !role_.engine()->superseded() && is_followed(site_))
-        static_cast<void>(unfence("tanistd", true));
+        !role_.engine()->superseded() && is_followed_by_all(site_)) {
+        // The write ends `awaits_member`, because each failed try would lift the mark for a moment.
+        const Status ended = role_.write(role_.file()) ? unfence("tanistd", false) : ok_status();
+        if (!ended) note(NoteLevel::error, "the fence stays", {{"reason", ended.error().message}});
+    }
     // A replica has no fence, and may be elected. So an operator's fence defers the demotion.
     if (demotion_due_ && role_.engine() && !is_fenced_by_operator())
         give_way("it is no longer the holder of its epoch");
