@@ -124,12 +124,6 @@ void await_logged(const Site& site, const Member& member, Position end, PolledSt
     }
 }
 
-// Only a primary that takes no writes can tell that it has no commit beyond `end`.
-bool has_stopped_at(const PolledStatus& node, Position end) {
-    return node.reached && (node.role == "primary" || node.role == "fenced") && !node.open &&
-           node.log_end == end && !node.lacks_commits && !node.has_unpacked_commits;
-}
-
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
 bool may_write(const failover::NodeView& view) {
     return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
@@ -240,8 +234,6 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     count_votes(plan, config, all, granting + (authority && authority->would_elect),
                 std::ranges::count_if(answers, &PolledStatus::suspect));
     answers.push_back(own);
-    plan.json["may_lose_uncounted"] =
-        std::ranges::none_of(answers, [&](const auto& one) { return has_stopped_at(one, end); });
     if (config.manual() && may_all_be_removed(elections_.list(), answers))
         plan.unsafe.push_back(kMayBeRemoved);
     return highest;

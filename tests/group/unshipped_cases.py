@@ -108,14 +108,6 @@ def a_promotion_needs_force_while_a_paused_primary_has_unlogged_commits(lab):
 
 
 @case
-def a_promotion_rules_out_unlogged_commits_only_while_the_primary_answers(lab):
-    def may_lose():
-        return lab.must('promote', 'b', '--dry-run')['plan']['may_lose_uncounted']
-    create('a/x.db'), lab.cluster('abc'), lab.must('fence', 'a'), eventually(lambda: not may_lose()), lab.kill('a')
-    assert may_lose()
-
-
-@case
 def unshipped_commits_outlast_a_disk_that_hangs(lab):
     with lab.failing_disk(SYNCS_HANG='hangs'):
         elect_without_loss(lab)

@@ -33,8 +33,7 @@ void print_survey(const Json& plan) {
                std::to_string(number(plan, "primary_end_last_heard")) +
                (lost == 0 ? ", which is here"
                           : ": at least " + std::to_string(lost) + " commits would be lost"));
-    if (flag(plan, "may_lose_uncounted"))
-        print_line("  it may have later commits; this plan cannot count them, and would lose them");
+    print_line("  if it has later commits, this plan does not count them, and would lose them");
     for (const Json& reason : at(plan, "unsafe")) {
         print_line("  NOT SAFE: " + reason.get<std::string>());
     }
