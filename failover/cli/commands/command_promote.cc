@@ -89,6 +89,36 @@ std::vector<std::string> reached_in(const Json& planned) {
     return names;
 }
 
+// The parts of a plan that tell what would be lost.
+Json loss_in(const Json& planned) {
+    const Json& plan = at(planned, "plan");
+    Json loss = Json::array({flag(planned, "already")});
+    for (const char* field : {"end", "lost_commits_at_least", "unsafe"})
+        loss.push_back(at(plan, field));
+    for (const Json& member : at(plan, "members")) loss.push_back(text(member, "end"));
+    return loss;
+}
+
+// The operator may think for minutes, so the plan is made again after each yes. Beside a primary
+// that writes, no two plans are equal. So the second question covers later commits, too.
+Status confirm(const Options& dry, const PlannedCommand& command, Json shown) {
+    for (bool is_second = false;; is_second = true) {
+        if (!flag(shown, "already") && !operator_agrees())
+            return refused(command.not_done + ": nobody said yes (--yes does not ask)");
+        Json now = TANIST_TRY(command_node(dry, command.kind, command.patience));
+        if (reached_in(now) != reached_in(shown))
+            return refused(command.not_done + ": other members answer now; run the command again");
+        // If no loss is accepted, the daemon refuses an unsafe plan itself.
+        if (is_second || !dry.accept_loss || flag(now, "already") || loss_in(now) == loss_in(shown))
+            return ok_status();
+        shown = std::move(now);
+        command.print_plan(dry.target, at(shown, "plan"));
+        print_line(
+            "  CHANGED: this is a new plan, and nothing was done yet. A primary may still write.");
+        print_line("  Another yes also accepts the loss of commits that are made from now on.");
+    }
+}
+
 Exit run_planned(const Options& options, const PlannedCommand& command) {
     if (options.dry_run || (!options.yes && !options.json)) {
         Options dry = options;
@@ -97,12 +127,7 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
         options.json ? print_json(planned)
                      : command.print_plan(options.target, planned.value("plan", Json::object()));
         if (options.dry_run) return kExitDone;
-        if (!flag(planned, "already") && !operator_agrees())
-            return refused(command.not_done + ": nobody said yes (--yes does not ask)");
-        // The operator may have thought for minutes.
-        if (reached_in(TANIST_TRY(command_node(dry, command.kind, command.patience))) !=
-            reached_in(planned))
-            return refused(command.not_done + ": other members answer now; run the command again");
+        TANIST_TRY(confirm(dry, command, planned));
     }
     Json whole;
     const Result<Json> result = command_node(options, command.kind, command.patience, &whole);
