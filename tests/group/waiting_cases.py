@@ -28,3 +28,43 @@ def a_forced_promotion_asks_once_more_if_its_loss_has_grown(lab):
     assert any('has more of the history' in line for line in screen) and lab.must('status', B)['role'] == 'replica'
     commit_without_b(lab), os.write(keyboard, b'yes\n')
     assert promote.wait(PATIENCE) == 0
+
+
+def has_begun(path, command):
+    entries = pathlib.Path(path + '-tanist/audit.log').read_text().splitlines()
+    return any(f'"{command}"' in entry and 'begun' in entry for entry in entries)
+
+
+@case
+def an_unfence_that_waited_for_the_write_lock_yields_to_a_promotion(lab):
+    three_nodes(lab), lab.must('fence', A), become_equal('a', 'b', 'c')
+    with lab.write_lock(A):
+        unfence = beside(lab.tanist, 'unfence', A)
+        eventually(lambda: has_begun(A, 'unfence')), promote_by_force(lab, B)
+    assert 'error' in unfence.result()
+    run(B, 'INSERT INTO t VALUES(1)'), shows(A, 0, 1)
+
+
+def promote_by_force(lab, path):
+    eventually(lambda: 'error' not in lab.tanist('promote', path, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes'))
+
+
+def promote_locked_b(lab, meanwhile):
+    three_nodes(lab), lab.kill('a')
+    with lab.write_lock(B):
+        promote = beside(lab.tanist, 'promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+        eventually(lambda: promote.done() or not any(one['reached'] for one in lab.must('promote', C, '--dry-run')['plan']['members']))
+        meanwhile()
+    return promote.result()
+
+
+@case
+def a_promotion_that_waited_for_the_write_lock_yields_to_a_later_one(lab):
+    assert 'error' in promote_locked_b(lab, lambda: promote_by_force(lab, C))
+    run(C, 'INSERT INTO t VALUES(1)'), shows(B, 0, 1)
+
+
+@case
+def a_promotion_that_waited_for_the_write_lock_opens_if_it_is_the_only_one(lab):
+    assert 'error' not in promote_locked_b(lab, lambda: None)
+    run(B, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)

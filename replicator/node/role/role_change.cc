@@ -22,8 +22,6 @@ constexpr const char* kFenceIsUnwritten =
 
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
-// A member on a busy machine must not lead the operator to `unfence --force`.
-constexpr Nanos kUnfencePatience = 5s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
 constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
@@ -256,32 +254,19 @@ bool RoleChange::is_fenced_by_operator() const {
 Status RoleChange::unfence(const std::string& who, bool force) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     if (!is_fenced()) return ok_status();
-    // A voter still needs its lease. Nothing else stops a manual primary.
-    const bool needs_answers = !force && !site_.host.epoch_guard().votes();
-    Furthest heard;
-    auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &heard,
-                                            needs_answers ? kUnfencePatience : kPollPatience));
-    if (news) {
-        site_.host.superseded(*news);
-        return refused(news->by + " knows a primary of epoch " + std::to_string(news->epoch.value) +
-                       "; this node becomes its replica");
-    }
-    for (const PolledStatus& member : heard.silent) {
-        const auto report = site_.control.peer_at(member.endpoint);
-        const bool follows = member.runs && report && report->state == PeerState::streaming;
-        if (follows || !needs_answers) continue;
-        return refused(
-            member.endpoint +
-            " does not answer, and may be the primary by now; start it, or see "
-            "whether it knows this node's key; if no member was promoted: tanist unfence --force " +
-            site_.layout.argument());
-    }
+    // A fenced node answers a promotion's plan at once, so no earlier check lasts until the hold.
+    const Opening opening{.epoch = role_.file().epoch, .needs_answers = !force};
+    TANIST_TRY(refuse_successor(opening));
     if (role_.engine()) TANIST_TRY(role_.engine()->refuse_former_wal());
     TANIST_TRY(
         audit(site_.layout, {who, "unfence", site_.layout.db, force ? "begun, forced" : "begun"}));
     // The replicas have other records at the next positions of this epoch, so begin a new epoch.
-    if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch.next()));
-    auto hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
+    if (role_.file().behind) {
+        // The new epoch could hide that of a successor.
+        TANIST_TRY(hold_to_open(opening, kRoleChangePatience));
+        TANIST_TRY(remain_primary(role_.file().epoch.next()));
+    }
+    auto hold = TANIST_TRY(hold_to_open(opening, kRoleChangePatience));
     TANIST_TRY(hold.set_writable(true));
     NodeFile next = role_.file();
     next.role = Role::primary;
@@ -493,9 +478,10 @@ void RoleChange::end_shipping_barrier() {
 // as a replica's until SQLite's write lock is held, and the lock until the engine watches.
 Status RoleChange::become_primary(Epoch next) {
     demotion_due_ = false;
+    const Opening opening{.epoch = next, .checked = boot_now()};
     Status done = role_.finish_replica();
     if (done) done = nothing_higher_is_kept(next);
-    if (done) done = open_as_primary(next);
+    if (done) done = open_as_primary(opening);
     if (done || role_.engine()) return done;
     // Serve the role in the node file: normally still replica.
     const bool is_replica = role_.file().role == Role::replica;
@@ -513,11 +499,11 @@ Status RoleChange::nothing_higher_is_kept(Epoch next) {
                    " has been here meanwhile");
 }
 
-Status RoleChange::open_as_primary(Epoch next_epoch) {
-    auto hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
+Status RoleChange::open_as_primary(const Opening& opening) {
+    auto hold = TANIST_TRY(hold_to_open(opening, kRoleChangePatience));
     NodeFile next = role_.file();
     next.role = Role::primary;
-    next.epoch = next_epoch;
+    next.epoch = opening.epoch;
     next.mark_pending = true;
     next.boot = to_string(boot_id());
     TANIST_TRY(role_.write(next));
@@ -525,7 +511,7 @@ Status RoleChange::open_as_primary(Epoch next_epoch) {
     TANIST_TRY(role_.start_engine(true, true));
     TANIST_TRY(open_gate(std::move(hold)));
     note(NoteLevel::warning, "promoted: this node is the primary",
-         {{"database", site_.layout.db}, {"epoch", std::to_string(next_epoch.value)}});
+         {{"database", site_.layout.db}, {"epoch", std::to_string(next.epoch.value)}});
     return ok_status();
 }
 

@@ -64,6 +64,16 @@ class RoleChange {
     void resume();
 
   private:
+    // This node is about to take writes.
+    struct Opening {
+        Epoch epoch;
+        bool needs_answers = false;  // a silent member may be the primary
+        Instant checked{0};          // when no higher epoch was known; zero: too long ago
+    };
+    Status refuse_successor(const Opening& opening);
+    // Takes WRITE. A node without a lease then asks the members, if it waited or its check is old.
+    Result<WriteHold> hold_to_open(const Opening& opening, Nanos patience);
+
     void cannot_follow(const std::string& why, const Error& error);
     Fenced mark_fenced(Nanos patience);
     Fenced write_marks(Nanos patience);
@@ -72,7 +82,7 @@ class RoleChange {
     Status finish_opening();
     Status open_gate(std::optional<WriteHold> hold);
     Status nothing_higher_is_kept(Epoch next);
-    Status open_as_primary(Epoch next);
+    Status open_as_primary(const Opening& opening);
     void await_capture();
     Status all_is_captured(WriteHold& hold);
     Result<std::unique_ptr<Log>> open_log() const;
