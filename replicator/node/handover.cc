@@ -460,7 +460,8 @@ void Handover::await_successor() {
 }
 
 void Handover::on(failover::action::Drain&) {
-    const Status drained = change_.drain(elections_.host()->list().config.timing.drain);
+    const Status drained = change_.drain(elections_.host()->list().config.timing.drain,
+                                         pending_ ? pending_->checked : boot_now());
     if (drained) return elections_.host()->post(failover::event::Drained{});
     note(NoteLevel::warning, "writers did not rest", {{"reason", drained.error().message}});
     if (pending_) pending_->undrained = drained.error().message;

@@ -68,3 +68,31 @@ def a_promotion_that_waited_for_the_write_lock_yields_to_a_later_one(lab):
 def a_promotion_that_waited_for_the_write_lock_opens_if_it_is_the_only_one(lab):
     assert 'error' not in promote_locked_b(lab, lambda: None)
     run(B, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)
+
+
+def switch_over_after_a_wait(lab, meanwhile):
+    with lab.write_lock(A):
+        switchover = beside(lab.tanist, 'switchover', A, '--to', 'b')
+        eventually(lambda: has_begun(A, 'switchover')), meanwhile()
+        time.sleep(0.5)  # the check must be older than kSuccessorCheckLasts
+    return switchover.result()
+
+
+@case
+def a_successor_that_is_still_ready_after_a_long_drain_takes_over(lab):
+    three_nodes(lab), eventually(lambda: 'nothing was changed' not in str(switch_over_after_a_wait(lab, lambda: None)))
+    eventually(lambda: lab.must('status', B)['role'] == 'primary'), run(B, 'INSERT INTO t VALUES(1)'), shows(A, 0, 1)
+
+
+@case
+def a_primary_stays_if_its_successor_is_held_during_the_drain(lab):
+    three_nodes(lab)
+    assert 'nothing was changed' in str(switch_over_after_a_wait(lab, lambda: lab.must('hold', B)))
+    run(A, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)
+
+
+@case
+def a_primary_stays_if_its_successor_dies_during_the_drain(lab):
+    three_nodes(lab)
+    assert 'nothing was changed' in str(switch_over_after_a_wait(lab, lambda: lab.kill('b')))
+    run(A, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)

@@ -24,6 +24,7 @@ constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
+constexpr Nanos kSuccessorCheckLasts = 250ms;
 constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
 constexpr Nanos kRoleChangePoll = 1ms;
 constexpr Nanos kCapturePoll = 100us;  // writers wait meanwhile
@@ -93,6 +94,15 @@ bool is_followed_by_all(const Site& site) {
     };
     return list && others && std::ranges::any_of(*others, streams) &&
            std::ranges::all_of(*others, is_no_rival);
+}
+
+// Appends a record that changes no page. Requires: WRITE is held, and all commits are captured.
+Status extend_log(Engine& engine, Instant give_up) {
+    const Position end = engine.log_end().position;
+    for (engine.append_barrier(); engine.log_end().position == end; pause_for(kCapturePoll)) {
+        if (boot_now() >= give_up) return Error{Errc::busy, "the log took no record in time"};
+    }
+    return ok_status();
 }
 
 }  // namespace
@@ -352,7 +362,7 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
     role_.end_daemon_without_role(error);
 }
 
-Status RoleChange::drain(Nanos patience) {
+Status RoleChange::drain(Nanos patience, Instant successor_checked) {
     if (!role_.engine()) return refused("this node is no primary");
     const Instant give_up = boot_now() + patience;
     // A complete fence has packed the files, and has made the pack read-only.
@@ -361,6 +371,11 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
+    // The successor may have been held or stopped meanwhile, and no election would replace it. It
+    // must apply the whole log before the release, so a new record checks it again.
+    if (boot_now() - successor_checked >= kSuccessorCheckLasts && !is_fenced() &&
+        !site_.host.epoch_guard().votes())
+        TANIST_TRY(extend_log(*role_.engine(), give_up));
     TANIST_TRY(role_.engine()->sync_log());
     await_confirmations(site_.control, (give_up - boot_now()) / 2);
     return ok_status();
