@@ -96,3 +96,24 @@ def a_primary_stays_if_its_successor_dies_during_the_drain(lab):
     three_nodes(lab)
     assert 'nothing was changed' in str(switch_over_after_a_wait(lab, lambda: lab.kill('b')))
     run(A, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)
+
+
+def disturb_backup(lab, disturb):
+    """Returns the error of a backup that had read its first pages."""
+    create_with_backup(2), lab.must('init', A), os.symlink('out.part-*', 'hang')
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        backup = lab.spawn([lab.build + '/tanist', 'backup', A, 'out'], 'backup.log')
+    eventually(lambda: os.path.exists('hang.seen')), disturb(), os.remove('hang')
+    assert backup.wait(PATIENCE) == 3 and not os.path.exists('out')
+    return open('backup.log').read()
+
+
+@case
+def no_backup_is_made_of_a_file_that_is_overwritten_meanwhile(lab):
+    assert 'was overwritten' in disturb_backup(lab, lambda: shutil.copy('backup', A))
+
+
+@case
+def no_backup_is_made_of_a_file_that_is_overwritten_in_place(lab):
+    create('other', 7, megabytes=3)
+    assert 'was overwritten' in disturb_backup(lab, lambda: subprocess.run(['dd', 'if=other', 'of=' + A, 'conv=notrunc', 'status=none']))

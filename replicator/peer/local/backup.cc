@@ -11,6 +11,7 @@
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
+#include "replicator/sqlite/overwrite_watch.h"
 #include "replicator/sync/page_reader.h"
 
 namespace tanist {
@@ -26,11 +27,21 @@ struct Moment {
     std::unique_ptr<SqliteHandle> database;
     std::optional<PageReader> pages;
     std::optional<Position> position;
+    SharedLock file;
+    OverwriteWatch overwrites;
+    FileSample sample;
 
     Status begin() {
         TANIST_TRY(database->run("BEGIN; PRAGMA schema_version"));
         pages = TANIST_TRY(PageReader::open(*database));
-        return pages->freeze();
+        TANIST_TRY(pages->freeze());
+        sample = overwrites.sample();
+        return ok_status();
+    }
+    // The read transaction stops no `cp`. If the snapshot has frames, a checkpoint may write, too.
+    bool was_overwritten() {
+        return overwrites.take_truncation() ||
+               (!pages->has_wal() && overwrites.differs_from(sample));
     }
 };
 
@@ -84,6 +95,8 @@ Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
     const bool had_wal = path_exists(layout.db + "-wal");
     moment.database = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
     if (!had_wal) moment.database->leave_no_wal();
+    moment.file = TANIST_TRY(SharedLock::open(layout.db));
+    moment.overwrites.follow(moment.file);
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node || is_copy(layout, *node)) return moment.begin();
     if (node->role == Role::replica) return begin_on_replica(layout, moment);
@@ -125,6 +138,8 @@ Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupA
     Moment moment;
     TANIST_TRY(begin(api, layout, moment));
     const uint64_t bytes = TANIST_TRY(copy_pages(*moment.pages, copy));
+    if (moment.was_overwritten())
+        return refused(layout.db + " was overwritten meanwhile, so no backup was made; try again");
     Backup done{bytes, moment.position};
     {
         const ActingAsOwner owner(layout.db);
