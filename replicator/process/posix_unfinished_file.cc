@@ -86,6 +86,7 @@ Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string
 Status UnfinishedFile::finish() {
     const ActingAsOwner owner(directory_of(out_));
     TANIST_TRY(file_.sync_data());
+    TANIST_TRY(refuse_taken_name(out_));
     TANIST_TRY(rename_to_new(path_, out_));
     return sync_directory(directory_of(out_));
 }

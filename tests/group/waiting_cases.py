@@ -117,3 +117,8 @@ def no_backup_is_made_of_a_file_that_is_overwritten_meanwhile(lab):
 def no_backup_is_made_of_a_file_that_is_overwritten_in_place(lab):
     create('other', 7, megabytes=3)
     assert 'was overwritten' in disturb_backup(lab, lambda: subprocess.run(['dd', 'if=other', 'of=' + A, 'conv=notrunc', 'status=none']))
+
+
+@case
+def no_backup_is_made_beside_a_wal_that_appears_meanwhile(lab):
+    assert 'out-wal exists already' in disturb_backup(lab, pathlib.Path('out-wal').touch)
