@@ -136,10 +136,16 @@ struct MoveSide {
         if (opened) control = std::move(*opened);
         if (control) epoch = control->epoch.load();
         TANIST_TRY(check());
-        rule = unpack_commit_policy(control->commit_policy.load()).rule;
-        ack = to_string(rule);
-        if (rule.waits() || control->peers.load() > 0) make_durable();
+        follow_rule();
         return ok_status();
+    }
+    // The group may get another rule during the move. A move that needed a replica still needs one.
+    void follow_rule() {
+        const AckRule now = unpack_commit_policy(control->commit_policy.load()).rule;
+        if (to_string(now) == ack) return;
+        ack = to_string(now);
+        const bool waited = std::exchange(rule, now).waits();
+        if (waited || rule.waits() || control->peers.load() > 0) make_durable();
     }
     void make_durable() {
         if (!rule.waits()) rule.replicas = static_cast<uint16_t>(replicas_for_async(control));
@@ -181,7 +187,7 @@ struct MoveSide {
                        " to protect the database; see: tanist status");
     }
     // Waits as a commit to the file would. Returns the LSN that covers the file.
-    Result<Lsn> await(Nanos patience, const Chore& meanwhile = ok_status) const {
+    Result<Lsn> await(Nanos patience, const Chore& meanwhile = ok_status) {
         WakePipe pipe;
         PackQuestion question(file.group, control, pipe, {file.name, first->inode});
         std::optional<Lsn> lsn;
@@ -194,6 +200,7 @@ struct MoveSide {
             if (!lsn) TANIST_TRY(refuse_problem(file.group, control, file.name, began));
             const AckPoints acks = control.acks();
             TANIST_TRY(check());
+            follow_rule();
             if (lsn && (!rule.waits() || satisfied(rule, acks.all(), control->peers.load(), *lsn)))
                 return *lsn;
             // A replica may connect again, but writers must not wait for that.
@@ -210,7 +217,7 @@ struct MoveSide {
     }
     bool archives() const { return control.archive(ArchiveKind::store).has_value(); }
     // Waits until the archive can restore the file. One failed attempt does not end the wait.
-    Status await_archive(Nanos patience, const Chore& meanwhile = ok_status) const {
+    Status await_archive(Nanos patience, const Chore& meanwhile = ok_status) {
         const Lsn lsn = TANIST_TRY(await(patience, meanwhile));
         const Instant began = boot_now();
         for (Instant worked_at = began; boot_now() < began + patience; pause_for(1ms)) {

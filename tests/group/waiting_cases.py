@@ -122,3 +122,13 @@ def no_backup_is_made_of_a_file_that_is_overwritten_in_place(lab):
 @case
 def no_backup_is_made_beside_a_wal_that_appears_meanwhile(lab):
     assert 'out-wal exists already' in disturb_backup(lab, pathlib.Path('out-wal').touch)
+
+
+@case
+def a_move_obeys_a_rule_that_its_target_gets_meanwhile(lab):
+    create(A, 1), lab.cluster('ab'), lab.cluster('cde'), lab.kill('e'), os.symlink('x.db*', 'stop')
+    with lab.failing_disk(SYNCS_STOP='stop'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', A, '--to', 'c'], 'move.log')
+    os.waitpid(mover.pid, os.WUNTRACED), lab.kill('c'), lab.set('c', ack='durable:2'), lab.start('c'), lab.streams('c')
+    os.remove('stop'), mover.send_signal(signal.SIGCONT)
+    assert mover.wait(PATIENCE) != 0 and 'too few replicas' in open('move.log').read() and values(A) == [1]
