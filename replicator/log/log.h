@@ -27,6 +27,9 @@
 
 namespace tanist {
 
+// The time for one retain() on a thread that commits wait for.
+inline constexpr Nanos kRetainLongest = std::chrono::milliseconds(30);
+
 struct LogOptions {
     uint64_t segment_bytes = limits::kSegmentBytes;
     uint64_t bytes_max = limits::kLogBytesMax;  // bound of retention

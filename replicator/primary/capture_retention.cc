@@ -9,12 +9,10 @@
 namespace tanist {
 
 Status CaptureLoop::retain() {
-    // Commits wait meanwhile, and the removal of a dead member frees the whole log at once.
-    constexpr Nanos kDropFor = 30ms;
     const Lsn needed = needed_by_copies();
     const Lsn floor = std::max(wal_floor_.needed(), Lsn(1));
     TANIST_TRY(log_.retain(std::min(needed, floor), options_.settings.segment_bytes() * 4,
-                           Lsn(floor.value - 1), boot_now() + kDropFor));
+                           Lsn(floor.value - 1), boot_now() + kRetainLongest));
     if (log_.excess_end() >= floor) raise_wal_floor();
     return drop_damage(needed);
 }

@@ -316,8 +316,11 @@ void LogWriter::retain() {
     const bool may_drop = settled && !installs && in_database.value != 0;
     const uint64_t keep = shared_.settings.segment_bytes() * 4;
     if (may_drop) {
-        if (auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database); !kept)
+        const Instant until = boot_now() + kRetainLongest;
+        if (auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database, until);
+            !kept)
             shared_.control.set_problem("log retention failed: " + kept.error().message);
+        if (boot_now() >= until) retention_.reset();  // goes on after the next batch
     }
     LogStat stat = log.stat();
     // The last record alone is no backlog: it may need the next one to be settled. A late replica
