@@ -63,6 +63,9 @@ Result<Bytes> make_wal(Pack& pack, const PackedFile& packed, const PageList& pag
     return wal;
 }
 
+// A saved copy is synced, and thousands of databases may be deleted or replaced at once.
+bool may_save(uint64_t bytes_max) { return bytes_max == UINT64_MAX; }
+
 bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
 }
@@ -267,7 +270,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (!viewed || view.page_bytes() != packed.page_bytes) {
         const bool is_absent = !viewed && viewed.error().code == Errc::not_found;
         if (!viewed && !is_absent && !is_no_database(viewed.error())) return viewed.error();
-        if (packed.pages > bytes_max / packed.page_bytes) return false;
+        if (packed.pages > bytes_max / packed.page_bytes || (!is_absent && !may_save(bytes_max)))
+            return false;
         view.close();
         const bool was_ours =
             !doubted_ && (viewed || (known_.tag != 0 && viewed.error().code == Errc::corrupt));
@@ -282,6 +286,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         return false;
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
+    if (saves && !is_equal && !may_save(bytes_max)) return false;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
     // The mark needs a connection. If connecting failed after save(), each retry would save again.
     if (!*viewed && view.is_open()) TANIST_TRY(view.keep());
@@ -483,8 +488,7 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
 Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     FileView view(api_, path_);
     const Result<bool> marked = refresh(view);
-    // The file is synced first, and is copied if it lies on another file system.
-    if (marked && view.bytes() > bytes_max) return false;
+    if (marked && !may_save(bytes_max)) return false;
     view.close();
     if (marked) {
         // A user's copy of a database has the mark, too.

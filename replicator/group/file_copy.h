@@ -33,7 +33,8 @@ class FileCopy {
              bool doubted);
     ~FileCopy() { close(); }
 
-    // False: that needs more than `bytes_max` of work, and was not done.
+    // False: that needs more than `bytes_max` of work, and was not done. Saving the former file
+    // exceeds any limit but UINT64_MAX.
     Result<bool> update(Pack& pack, uint64_t bytes_max);
     // Whether these pages equal the pack's. Changes nothing.
     Result<bool> has_pages(Pack& pack, const PackedFile& packed, const PageList& pages);

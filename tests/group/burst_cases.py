@@ -122,3 +122,14 @@ def a_checkpoint_right_after_a_commit_seldom_has_a_file_read_whole(lab):
     for mode in 'RESTART', 'TRUNCATE':  # on a busy machine, the packer may miss the program's short wait
         eventually(lambda: not any(is_read_whole(mode) for _ in range(20)))
     become_equal('a', 'b')
+
+
+@case
+def the_sync_of_a_deleted_or_replaced_database_holds_up_no_other(lab):
+    create('a/x.db'), create('a/deleted.db'), create('a/replaced.db'), create('next', 7)
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        lab.cluster()
+    become_equal('a', 'b'), (db := lab.waiting('a/x.db', 'applied:1'))
+    for synced, change in ('b/deleted.db', 'rm a/deleted.db'), ('removed/*', 'mv next a/replaced.db'):
+        os.symlink(synced, 'hang'), subprocess.run(change.split(), check=True), eventually(lambda: os.path.exists('hang.seen'))
+        insert(db, 1), os.remove('hang'), become_equal('a', 'b'), os.remove('hang.seen')
