@@ -550,8 +550,9 @@ Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable, Instan
                       [&](const State::Unsynced& older) { return older.first == oldest.first(); });
         held -= bytes;
         TANIST_TRY(s.retire(oldest, is_lent));
-        if (next_first > excess && boot_now() >= until) break;
+        if (next_first > excess && s.segments.size() < s.retained && boot_now() >= until) break;
     }
+    s.retained = s.segments.size();
     return stat().first;
 }
 

@@ -171,8 +171,8 @@ class Log {
     // Drops the oldest whole segments while the log holds more than bytes_max. If `needed` is set,
     // also drops segments below `needed` as long as `keep_bytes` remain. Always keeps the last
     // segment, unpublished records, and the records after `dispensable`. Returns the new first LSN;
-    // zero if the log has no records. Each drop costs a sync. If a drop ends after `until`, only
-    // bytes_max drops more.
+    // zero if the log has no records. Each drop costs a sync. So after `until` the drops stop, once
+    // the log meets bytes_max and has fewer segments than after the last call.
     Result<Lsn> retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable = Lsn(UINT64_MAX),
                        Instant until = {INT64_MAX});
     // The last record that retain() must drop to meet bytes_max. Zero: none.

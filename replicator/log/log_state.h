@@ -102,6 +102,7 @@ struct Log::State {
     bool dirty = false;              // the tail was written since the last fdatasync
     std::optional<Error> sync_lost;  // the failed fdatasync after which nothing may be appended
     std::vector<std::string> spares;
+    size_t retained = SIZE_MAX;  // the number of segments after the last retain()
 
     std::string path(const std::string& name) const { return directory + "/" + name; }
     std::string segment_path(Lsn first) const { return path(segment_name(first)); }

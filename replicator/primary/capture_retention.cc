@@ -11,8 +11,10 @@ namespace tanist {
 Status CaptureLoop::retain() {
     const Lsn needed = needed_by_copies();
     const Lsn floor = std::max(wal_floor_.needed(), Lsn(1));
+    // On a full disk, commits wait for the room.
+    const Instant until = capture_fails_ ? Instant{INT64_MAX} : boot_now() + kRetainLongest;
     TANIST_TRY(log_.retain(std::min(needed, floor), options_.settings.segment_bytes() * 4,
-                           Lsn(floor.value - 1), boot_now() + kRetainLongest));
+                           Lsn(floor.value - 1), until));
     if (log_.excess_end() >= floor) raise_wal_floor();
     return drop_damage(needed);
 }

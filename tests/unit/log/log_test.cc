@@ -281,15 +281,15 @@ TEST_CASE_FIXTURE(LogFixture, "log: retain keeps what it is told to keep, and th
     CHECK(log->stat().first.value > 1);
 }
 
-TEST_CASE_FIXTURE(LogFixture, "log: without time, retain drops one segment and all of the excess") {
+TEST_CASE_FIXTURE(LogFixture, "log: without time, retain gains one segment and meets the bound") {
+    const auto retain = [&] { return log->retain(Lsn(901), 0, Lsn(1200), Instant()).ok(); };
     append(900);
     const auto before = log->stat().segments;
-    REQUIRE(log->retain(Lsn(901), 0, Lsn(901), Instant()).ok());
-    CHECK(log->stat().segments == before - 1);
+    CHECK((retain() && log->stat().segments == before - 1));
+    append(300);
+    CHECK((retain() && log->stat().segments == before - 2));
     options.bytes_max = 100 << 10;
-    REQUIRE(reopen());
-    REQUIRE(log->retain(Lsn(901), 0, Lsn(901), Instant()).ok());
-    CHECK(log->stat().bytes <= options.bytes_max);
+    CHECK((reopen() && retain() && log->stat().bytes <= options.bytes_max));
 }
 
 TEST_CASE_FIXTURE(LogFixture, "log: the hard bound holds even if records are still needed") {
