@@ -28,7 +28,7 @@ std::string fence_advice(const Control& control, const Layout& layout) {
                layout.argument();
     }
     if (const Result<NodeFile> node = read_node_file(layout.node()); node && node->awaits_member) {
-        return "fenced: this primary was moved or restored, and no member has answered it; they "
+        return "fenced: this primary was moved or restored, and not all members follow it; they "
                "may be starting, or have newer keys; if that lasts: tanist unfence " +
                layout.argument();
     }
