@@ -49,21 +49,27 @@ Status check_database_is_there(const Site& site) {
                      "let a replica take over, or to begin anew let the application make it"};
 }
 
-// Waits until a replica streams, if this node has any. The engine may have started just now.
-Status await_session(const Site& site) {
+// Waits until a replica streams and has the log, if this node has any. The engine may have started
+// just now. A new session streams only until it meets a gap, and then syncs.
+Status await_shipped(const Site& site, Engine& engine) {
     std::vector<Member> replicas = TANIST_TRY(read_other_members(site.layout));
     std::erase_if(replicas, [](const Member& member) { return member.witness; });
-    for (const Instant began = boot_now(); !replicas.empty(); pause_for(10ms)) {
+    const auto best_state = [&] {
         PeerState best = PeerState::none;
         for (const Member& member : replicas)
             best =
                 std::max(best, site.control.peer_at(member.endpoint).value_or(PeerReport{}).state);
-        if (best == PeerState::streaming) break;
+        return best;
+    };
+    for (const Instant began = boot_now();; pause_for(10ms)) {
+        if (replicas.empty() || best_state() == PeerState::streaming) {
+            Status shipped = engine.await_replicas(kRoleChangePatience);
+            if (best_state() != PeerState::syncing) return shipped;
+        }
         if (boot_now() - began >=
-            (best == PeerState::syncing ? kRoleChangePatience : kConnectPatience))
+            (best_state() >= PeerState::syncing ? kRoleChangePatience : kConnectPatience))
             return Error{Errc::unreachable, "none of them streams"};
     }
-    return ok_status();
 }
 
 // Within one boot, the control block shows a fence that an older or unwritten node file lacks. A
@@ -229,8 +235,9 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
     if (!role_.engine() || mark_pending_) return done;
     await_capture();
-    Status shipped = awaits_session ? await_session(site_) : ok_status();
-    if (shipped) shipped = role_.engine()->await_replicas(kRoleChangePatience);
+    Engine& engine = *role_.engine();
+    const Status shipped =
+        awaits_session ? await_shipped(site_, engine) : engine.await_replicas(kRoleChangePatience);
     if (!shipped) done.unpacked = shipped.error().message;
     return done;
 }
