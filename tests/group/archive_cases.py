@@ -224,7 +224,7 @@ def a_database_that_is_only_replaced_expires_and_keeps_the_state_before_the_gap(
 @case
 def a_last_log_file_that_has_no_bytes_is_written_again(lab):
     set_up(lab), commit(lab, 'a', 1), os.truncate(max(glob.glob('archive/*/log/*')), 0)
-    eventually(lambda: 'error' not in lab.tanist('restore', 'archive', 'out.db')), shows('out.db', 1)
+    eventually(lambda: 'archiving works again' in open('a.log').read()), eventually(lambda: restored(lab) == [1])
 
 
 @case
