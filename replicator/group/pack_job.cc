@@ -144,7 +144,7 @@ Status PackJob::stage(Pack& pack) {
 // an earlier job's. The second sets `merging`, which would publish those of a dropped job.
 Result<bool> PackJob::step(Pack& pack, FileView& view) {
     ++steps_;
-    const bool is_full = images_.size() * file_.page_bytes >= kStepBytes;
+    const bool is_full = image_bytes() >= kStepBytes;
     const bool begins_merge = view.pages() < file_.pages && !file_.merging;
     if ((is_full || begins_merge) && TANIST_TRY(tidy(pack))) return false;
     if (is_full) TANIST_TRY(stage(pack));

@@ -51,6 +51,7 @@ class PackJob {
     bool is_repeated() const { return is_repeated_; }
     bool is_long() const;  // more than one step is left
     size_t steps() const { return steps_; }
+    size_t image_bytes() const { return images_.size() * file_.page_bytes; }  // not staged
     bool has_changed() const { return !changed_.empty(); }
     // A mark or the end of a move changes only page 1.
     bool has_changed_data() const { return has_changed() && changed_.back() != 1; }

@@ -16,11 +16,10 @@ namespace {
 // Commits that nobody waits for share a round.
 constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
-constexpr Nanos kRoundLongest = 10ms;
+constexpr Nanos kQueueLongest = 10ms;    // in one round
+constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kOverdueAfter = 200ms;
 constexpr Nanos kAfterPackFailure = 200ms;
-constexpr Nanos kAfterDamageLeast = 500ms;
-constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
@@ -164,10 +163,13 @@ Nanos Packer::until_due() const {
     if (!backlog_.empty() || !tickets_.empty()) due = now;
     const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
     if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
-    if (folded_) due = std::min(due, round_at_ + kRoundLongest);
+    if (folded_) due = std::min(due, round_at_ + kBetweenFolds);
     if (!untidy_.empty()) due = std::min(due, long_step_due);
-    for (const auto& [name, work] : work_)
-        due = std::min(due, work.job ? std::max(long_step_due, work.due) : work.due);
+    const bool bulk_waits = !long_steps_.batch_has_room(now);
+    for (const auto& [name, work] : work_) {
+        const bool is_paced = work.job || (bulk_waits && work.queue() == Queue::bulk);
+        due = std::min(due, is_paced ? std::max(long_step_due, work.due) : work.due);
+    }
     return std::max(due, not_before_) - now;
 }
 
@@ -225,6 +227,8 @@ bool Packer::listen() {
             work.overwritten = stamp && *stamp != ledger_.get(change.name).place.stamp;
         }
         if (change.is_of_name) arrivals_.insert(change.name);
+        if (!work.has_commits && !change.is_of_name && !change.bypasses_sqlite && !work.overwritten)
+            work.has_commits = ledger_.files().contains(change.name);
     }
     return !requests.empty();
 }
@@ -291,39 +295,23 @@ Status Packer::pack_what_is_due() {
     if (boot_now() >= scan_due_) TANIST_TRY(scan());
     TANIST_TRY(find_renames());
     TANIST_TRY(take_backlog());
-    const Instant now = boot_now();
-    std::vector<std::pair<Instant, std::string>> due;
-    jobs_ = in_background_ = 0;
-    bool is_for_awaited = false;  // every second long step is for a file whose commit waits
-    for (const auto& [name, work] : work_) {
-        if (work.due <= now) due.emplace_back(work.due, name);
-        is_for_awaited |= awaited_goes_first_ && work.due <= now && work.has_awaited_job();
-        jobs_ += work.job.has_value();
-        in_background_ +=
-            work.view.writes_back() || work.view.recovers() || is_running(work.saving);
-    }
-    std::ranges::sort(due);
-    round_files_ = due.size();
+    std::map<Queue, DueFiles> due = find_due();
+    for (const Queue queue : {Queue::awaited, Queue::commits, Queue::bulk})
+        TANIST_TRY(take_short_steps(queue, due[queue]));
     // Every commit queues behind the long jobs' pages, so a round takes only one step of those.
-    const bool has_room = long_steps_.has_room(now);
-    bool stepped = false;
-    for (const auto& [since, name] : due) {
-        Work& work = work_.at(name);
-        if (work.job) {
-            if (!has_room || stepped || (is_for_awaited && !work.has_awaited_job())) continue;
-            stepped = true;
-            awaited_goes_first_ = !is_for_awaited;
-        }
-        TANIST_TRY(advance_or_retry(name, work));
-        if (boot_now() - now > kRoundLongest) break;
+    const bool has_room = long_steps_.has_room(boot_now());
+    bool stepped = has_room && long_steps_.end_full_batch();
+    if (has_room && !due[Queue::long_job].empty()) {
+        TANIST_TRY(take_long_step(due[Queue::long_job]));
+        stepped = true;
     }
     if (has_room && !draining_ && !untidy_.empty()) {
         TANIST_TRY(tidy());
         stepped = true;
     }
     if (folded_ && !draining_) {
-        folded_ =
-            TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1, files_with_job()));
+        const int count = round_files_ == 0 ? kFoldsWhenIdle : 1;
+        folded_ = TANIST_TRY(pack_->fold(*folded_, count, files_with_job()));
     }
     TANIST_TRY(pack_->commit());
     if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt)
@@ -331,29 +319,42 @@ Status Packer::pack_what_is_due() {
     return ok_status();
 }
 
-// A failed pack takes the whole round back, and drops every job. So a file whose pages are damaged
-// there is seldom tried. If the damage lasts, that file waits for the other files' jobs.
-Status Packer::advance_or_retry(const std::string& name, Work& work) {
-    const bool waits_for_jobs = work.damaged_tries > 1 && !work.job && jobs_ != 0;
-    const bool is_believed = boot_now() < work.damaged_until || waits_for_jobs;
-    const Status advanced = is_believed ? work.failure : advance(name, work);
-    if (advanced) return advanced;
-    if (!pack_->failed()) {
-        retry(name, work, advanced.error());
-        return ok_status();
+std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
+    const Instant now = examined_until_ = boot_now();
+    std::map<Queue, DueFiles> due;
+    jobs_ = in_background_ = round_files_ = 0;
+    unfinished_.clear();
+    for (const auto& [name, work] : work_) {
+        jobs_ += work.job.has_value();
+        in_background_ +=
+            work.view.writes_back() || work.view.recovers() || is_running(work.saving);
+        if (work.job ? work.job->is_new() : work.unfinished.id != 0) unfinished_.insert(name);
+        if (work.due > now) continue;
+        if (!work.job) examined_until_ = std::min(examined_until_, work.due);
+        due[work.queue()].emplace_back(work.due, &name);
+        ++round_files_;
     }
-    if (is_damage(advanced.error())) {
-        ++work.damaged_tries;
-        const Nanos failing = work.failing_since.ns == 0 ? 0ns : boot_now() - work.failing_since;
-        work.damaged_until = boot_now() + std::clamp(failing, kAfterDamageLeast, kAfterDamageMost);
-        const std::string remedy = behind_.contains(name)
-                                       ? "run tanist switchover"
-                                       : "run tanist pause, stop tanistd, move " + layout_.db +
-                                             " away and run tanist init";
-        // Not `corrupt`: the file is sound, so a switchover must wait for its commits.
-        work.failure = {Errc::io, advanced.error().message + "; if that lasts, " + remedy};
+    for (auto& [queue, files] : due) std::ranges::sort(files);
+    return due;
+}
+
+Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
+    const Instant end = boot_now() + kQueueLongest;
+    for (const auto& [since, name] : files) {
+        if (queue == Queue::bulk && !long_steps_.batch_has_room(boot_now())) break;
+        TANIST_TRY(advance_or_retry(*name));
+        if (boot_now() > end) break;
     }
-    return advanced;
+    return ok_status();
+}
+
+// Every second step is for a file whose commit waits.
+Status Packer::take_long_step(const DueFiles& files) {
+    const auto awaited = std::ranges::find_if(files, [this](const auto& file) {
+        return awaited_goes_first_ && work_.at(*file.second).is_awaited();
+    });
+    awaited_goes_first_ = awaited == files.end();
+    return advance_or_retry(*(awaited == files.end() ? files.front() : *awaited).second);
 }
 
 // A job relies on its staged pages, and on the bases of its patches.

@@ -62,16 +62,29 @@ class Packer {
     Status close_gate(Nanos patience);
 
   private:
+    // Each queue has its own time in a round, so thousands of files in one hold up no other.
+    enum class Queue {
+        awaited,   // a process has asked for the file
+        commits,   // SQLite has written a known file
+        long_job,  // takes several steps
+        bulk,      // the file is new, replaced, renamed, deleted, or only suspected
+    };
+
     // A file that has changed, or to which the packer has a connection.
     struct Work {
         Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
-        bool has_awaited_job() const { return job && !(covered.empty() && asked.empty()); }
+        bool is_awaited() const { return !covered.empty() || !asked.empty(); }
+        Queue queue() const {
+            if (job) return Queue::long_job;
+            return is_awaited() ? Queue::awaited : has_commits ? Queue::commits : Queue::bulk;
+        }
         FileView view;
         std::optional<PackJob> job;
         Suspects suspects;      // of the last long job, until a job has ended
         PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
         Instant due;
         bool changed = false;         // since the last look
+        bool has_commits = false;     // only chooses the queue
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
         Instant changed_at;
@@ -91,6 +104,9 @@ class Packer {
         std::map<uint32_t, uint64_t> covered;  // before it
     };
 
+    // The files that are due, by Work::due. The names are keys of `work_`.
+    using DueFiles = std::vector<std::pair<Instant, const std::string*>>;
+
     bool is_writable() const { return gate_ == Gate::open; }
     void run();
     Status take_files_over();
@@ -105,6 +121,9 @@ class Packer {
     void round();
     Status open_pack();
     Status pack_what_is_due();
+    std::map<Queue, DueFiles> find_due();
+    Status take_short_steps(Queue queue, const DueFiles& files);
+    Status take_long_step(const DueFiles& files);
     std::set<int64_t> files_with_job() const;
     Status tidy();
     bool commits_wait() const;
@@ -132,7 +151,7 @@ class Packer {
     void drop_former_losses(const std::vector<std::string>& packed_names);
     void record_losses();
     Result<bool> save_lost(const std::string& name, Work& work);
-    Status advance_or_retry(const std::string& name, Work& work);
+    Status advance_or_retry(std::string name);  // a copy, because the step may erase the key
     Status advance(const std::string& name, Work& work);
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);
@@ -173,6 +192,8 @@ class Packer {
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;
     size_t round_files_ = 0;
+    Instant examined_until_;  // each change from before then has had a step, or its file has a job
+    NameSet unfinished_;      // new files that were partly packed when this round began
     std::vector<uint32_t> tickets_;  // to answer after this round
     Instant scan_due_;
     Instant stamps_due_;

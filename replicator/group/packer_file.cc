@@ -19,6 +19,8 @@ constexpr Nanos kRecoverAfter = 200ms;
 constexpr Nanos kConnectAfter = 1s;
 constexpr Nanos kKeepFor = 300ms;
 constexpr Nanos kReportAfter = 1s;
+constexpr Nanos kAfterDamageLeast = 500ms;
+constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kSavePoll = 10ms;
 constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr int kBrokenReadsMax = 3;
@@ -102,6 +104,32 @@ void report_former_wal(Control& control, const std::string& name) {
 }
 
 }  // namespace
+
+// A failed pack takes the whole round back, and drops every job. So a file whose pages are damaged
+// there is seldom tried. If the damage lasts, that file waits for the other files' jobs.
+Status Packer::advance_or_retry(const std::string name) {
+    Work& work = work_.at(name);
+    const bool waits_for_jobs = work.damaged_tries > 1 && !work.job && jobs_ != 0;
+    const bool is_believed = boot_now() < work.damaged_until || waits_for_jobs;
+    const Status advanced = is_believed ? work.failure : advance(name, work);
+    if (advanced) return advanced;
+    if (!pack_->failed()) {
+        retry(name, work, advanced.error());
+        return ok_status();
+    }
+    if (is_damage(advanced.error())) {
+        ++work.damaged_tries;
+        const Nanos failing = work.failing_since.ns == 0 ? 0ns : boot_now() - work.failing_since;
+        work.damaged_until = boot_now() + std::clamp(failing, kAfterDamageLeast, kAfterDamageMost);
+        const std::string remedy = behind_.contains(name)
+                                       ? "run tanist switchover"
+                                       : "run tanist pause, stop tanistd, move " + layout_.db +
+                                             " away and run tanist init";
+        // Not `corrupt`: the file is sound, so a switchover must wait for its commits.
+        work.failure = {Errc::io, advanced.error().message + "; if that lasts, " + remedy};
+    }
+    return advanced;
+}
 
 Status Packer::advance(const std::string& name, Work& work) {
     if (behind_.contains(name) && !TANIST_TRY(catch_up(name))) {
@@ -374,6 +402,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         // `seen`.
         check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
+    if (job.steps() == 1 && work.queue() == Queue::bulk && commits_wait())
+        long_steps_.add_to_batch(job.image_bytes());
     view.unpin();
     work.suspects = {};
     if (job.has_changed()) {
@@ -423,10 +453,11 @@ void Packer::drop_job(Work& work) {
 // return. Returns the name of an unfinished new file that may have been made before the deletion.
 const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
     const Instant deletion = deleted.changed_at + kAbsentFor;
-    for (const auto& [name, work] : work_) {
-        if (work.job ? !work.job->is_new() : work.unfinished.id == 0) continue;
+    for (const std::string& name : unfinished_) {
+        const auto work = work_.find(name);
+        if (work == work_.end() || &work->second == &deleted) continue;
         // A step of the wall clock spoils the birth time, and a rename spoils `pending_since`.
-        if (work.pending_since < deletion) return &name;
+        if (work->second.pending_since < deletion) return &name;
         const Result<FileStamp> file = stamp_of(layout_.path_of(name));
         if (!file || file->born_ns < unix_now_ns() - (boot_now() - deletion).count()) return &name;
     }
@@ -449,8 +480,8 @@ Status Packer::forget(const std::string& name, Work& work) {
             return Error{Errc::busy, name + " is deleted, and stays on the replicas because " +
                                          *copy + " may be its copy; mend or remove that file"};
         }
-        if ((!draining_ && boot_now() - work.changed_at < kAbsentFor) || !backlog_.empty() ||
-            copy != nullptr) {
+        if (examined_until_ - work.changed_at < (draining_ ? 0ns : kAbsentFor) ||
+            !backlog_.empty() || copy != nullptr) {
             work.due = boot_now() + (draining_ ? 1ms : kAbsentFor);
             return ok_status();
         }

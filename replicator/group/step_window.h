@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <utility>
 
 #include "replicator/base/ids.h"
 #include "replicator/base/instant.h"
@@ -20,6 +21,15 @@ class StepWindow {
     static constexpr Nanos kPatience = std::chrono::seconds(10);
     // Between two steps that do not wait for a replica that streams.
     static constexpr Nanos kInterval = std::chrono::milliseconds(200);
+    static constexpr size_t kBatchBytes = 512u << 10;
+
+    // Many small files fill the link as one large file does, so a batch of them counts as a step.
+    void add_to_batch(size_t bytes) { batch_bytes_ += bytes; }
+    bool batch_has_room(Instant now) const {
+        return batch_bytes_ < kBatchBytes || now < hurries_until_;
+    }
+    // True: the batch has become a step, so call sent(). Requires: has_room().
+    bool end_full_batch() { return batch_bytes_ >= kBatchBytes && std::exchange(batch_bytes_, 0); }
 
     // The log ends at `end` after a step. A step that only reads adds no record.
     void sent(Lsn end, Instant now) {
@@ -68,6 +78,7 @@ class StepWindow {
     std::deque<Step> unconfirmed_;
     Step last_;
     size_t size_ = 1;
+    size_t batch_bytes_ = 0;
     bool streams_ = false;
     Instant waits_since_;  // for the first unconfirmed step
     Instant returns_by_;   // the steps wait until then for a disconnected replica
