@@ -260,10 +260,13 @@ Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
     return file;
 }
 
-Result<std::map<int64_t, std::string>> Pack::names_by_identity() {
+Result<std::map<int64_t, std::string>> Pack::names_of(const std::set<int64_t>& identities) {
     std::map<int64_t, std::string> names;
     TANIST_TRY(sql_.run("SELECT identity, name FROM files WHERE name NOT NULL", {},
-                        [&](const SqlRow& row) { names[row.integer(0)] = row.text(1); }));
+                        [&](const SqlRow& row) {
+                            if (identities.contains(row.integer(0)))
+                                names[row.integer(0)] = row.text(1);
+                        }));
     return names;
 }
 

@@ -92,7 +92,7 @@ class Pack {
     // The names that they have deleted, as far as the list of changes reaches back.
     Result<std::vector<std::string>> names_deleted_by(uint64_t transactions);
     Result<std::optional<PackedFile>> find(const std::string& name);
-    Result<std::map<int64_t, std::string>> names_by_identity();
+    Result<std::map<int64_t, std::string>> names_of(const std::set<int64_t>& identities);
     // `base` gets the image that a patch of this page builds on. Empty: the page takes no patch.
     Status read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base = nullptr);
     // The pages in which the file differs from its state `tag`. Nothing: they are not known.

@@ -264,9 +264,13 @@ Status Packer::find_renames() {
             strangers[name] = *stamp;
     }
     if (strangers.empty()) return ok_status();
-    auto owners = TANIST_TRY(pack_->names_by_identity());
-    for (const auto& [name, known] : ledger_.files())
-        owners.emplace(known.place.stamp.identity(), name);
+    std::set<int64_t> identities;
+    for (const auto& [name, stamp] : strangers) identities.insert(stamp.identity());
+    auto owners = TANIST_TRY(pack_->names_of(identities));
+    for (const auto& [name, known] : ledger_.files()) {
+        const int64_t identity = known.place.stamp.identity();
+        if (identities.contains(identity)) owners.emplace(identity, name);
+    }
     std::map<std::string, std::tuple<std::string, int64_t, KnownFile>> renames;
     for (const auto& [name, stamp] : strangers) {
         const std::string& from = owners[stamp.identity()];
