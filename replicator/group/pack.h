@@ -65,7 +65,8 @@ class Pack {
     struct Change {
         int64_t number = 0;
         std::string name;
-        std::string old_name;  // "": it was not renamed
+        std::string old_name;      // "": it was not renamed
+        bool lists_pages = false;  // false: the file is new, renamed, deleted, or changed vastly
     };
 
     static Status create(const SqliteApi& api, const std::string& path);

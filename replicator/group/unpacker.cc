@@ -65,7 +65,7 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
     for (const auto& [name, behind] : behind_) {
         shown = std::min(shown, behind.shown);
         const bool stays =
-            behind.is_long || behind.waits_for_readers || behind.failing_since.ns != 0;
+            behind.gives_way() || behind.waits_for_readers || behind.failing_since.ns != 0;
         if (stays && late.names.size() < LateFiles::kNamesMax)
             late.names.push_back(LateFiles::hash_of(name));
         else
@@ -228,16 +228,28 @@ Status Unpacker::unpack(Lsn applied, uint64_t bytes_max) {
 }
 
 Status Unpacker::update_files(uint64_t bytes_max) {
-    const bool does_all = bytes_max == UINT64_MAX;
-    const Instant now = boot_now();
-    std::vector<std::pair<Instant, std::string>> due;
-    for (const auto& [name, behind] : behind_) {
-        if (behind.due <= now) due.emplace_back(behind.due, name);
-    }
-    std::ranges::sort(due);
     // A connection makes later commits cheap, but is slow to open. So a round opens only one.
     const size_t open_most = std::min(open_.size() + 1, open_max_);
-    for (const auto& [since, name] : due) {
+    for (const bool gives_way : {false, true})
+        TANIST_TRY(update_queue(gives_way, bytes_max, open_most));
+    TANIST_TRY(check_backlog(bytes_max));
+    for (const Instant end = boot_now() + kChoreLongest;
+         bytes_max != UINT64_MAX && !uncompared_.empty() && boot_now() < end;)
+        TANIST_TRY(compare_step());
+    return ok_status();
+}
+
+Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_most) {
+    const bool does_all = bytes_max == UINT64_MAX;
+    const Instant now = boot_now();
+    std::vector<std::pair<Instant, const std::string*>> due;
+    for (const auto& [name, behind] : behind_) {
+        if (behind.due <= now && behind.gives_way() == gives_way)
+            due.emplace_back(behind.due, &name);
+    }
+    std::ranges::sort(due);
+    for (const auto& [since, key] : due) {
+        const std::string name = *key;  // updated() may erase the key
         Behind& behind = behind_.at(name);
         // Without a free thread the file's commits go on, and its WAL grows.
         if (!behind.is_long && long_work_.size() < kLongWorkMax)
@@ -256,10 +268,6 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         TANIST_TRY(reopen_failed_pack());
         if (!does_all && boot_now() - now > kUnpackLongest) break;
     }
-    TANIST_TRY(check_backlog(bytes_max));
-    for (const Instant end = boot_now() + kChoreLongest;
-         !does_all && !uncompared_.empty() && boot_now() < end;)
-        TANIST_TRY(compare_step());
     return ok_status();
 }
 
@@ -299,7 +307,7 @@ Status Unpacker::find_changes() {
         if (change.number - 1 != last_change_) return scan(false);
         last_change_ = change.number;
         if (!change.old_name.empty()) rename(change);
-        touch(change.name);
+        touch(change.name).has_commits |= change.lists_pages;
     }
     for (const DirectoryWatch::Change& change : local) {
         if (check_name(change.name)) next_backlog_.insert(change.name);
@@ -407,7 +415,10 @@ void Unpacker::end_long_work(Wait wait) {
         const Result<bool> outcome = ended.mapped().outcome.get();
         updated(ended.key(), outcome);
         // The pack may have gone on.
-        if (outcome && *outcome) touch(ended.key()).shown = ended.mapped().began;
+        if (!outcome || !*outcome) continue;
+        Behind& again = touch(ended.key());
+        again.shown = ended.mapped().began;
+        again.has_commits = true;
     }
 }
 

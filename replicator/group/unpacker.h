@@ -32,11 +32,14 @@ class Unpacker {
 
   private:
     struct Behind {
+        // Such files have their own time in a round, so thousands of them hold up no commit.
+        bool gives_way() const { return is_long || !has_commits; }
         Lsn shown;
         Instant due;
         Instant failing_since;  // zero: it has not failed
         bool is_long = false;
         bool waits_for_readers = false;
+        bool has_commits = false;  // false: the file is only new, renamed, deleted or suspected
     };
     struct Open {
         std::unique_ptr<FileCopy> copy;
@@ -52,6 +55,7 @@ class Unpacker {
     void round(Lsn applied, uint64_t bytes_max);
     Status unpack(Lsn applied, uint64_t bytes_max);
     Status update_files(uint64_t bytes_max);
+    Status update_queue(bool gives_way, uint64_t bytes_max, size_t open_most);
     Status check_backlog(uint64_t bytes_max);
     Status compare_step();
     void save_differing();
