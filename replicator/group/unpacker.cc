@@ -62,6 +62,10 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
     }
     Lsn shown = backlog_shows_.value_or(seen_);
     late = {.others = shown, .names = {}};
+    if (backlog_shows_ && backlog_.size() + behind_.size() <= LateFiles::kNamesMax) {
+        late.others = seen_;
+        for (const std::string& name : backlog_) late.names.push_back(LateFiles::hash_of(name));
+    }
     for (const auto& [name, behind] : behind_) {
         shown = std::min(shown, behind.shown);
         const bool stays =
@@ -387,6 +391,7 @@ void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
         behind.due = boot_now();  // files that have waited longer get a thread first
     } else {
         behind_.erase(name);
+        backlog_.erase(name);
         ledger_.set_problem(name, ok_status());
         if (!copy.is_open() || (open_.size() > open_max_ && !is_slow_to_close(name))) close(name);
     }
