@@ -1,0 +1,96 @@
+"""Something happens to a crowd of small databases at once, and the commits of another one pass them."""
+import shutil
+import signal
+
+from groups import *
+from long_cases import logged, narrow_group
+
+CROWD = 3000
+
+
+def crowd(folder, count=CROWD, ballast=0):
+    os.makedirs(folder, exist_ok=True), create('model'), run('model', f'INSERT INTO ballast VALUES(randomblob({ballast}))')
+    return [shutil.copy('model', f'{folder}/{number}.db') for number in range(count)]
+
+
+def arrive(paths):
+    for path in paths:
+        os.rename(path, 'a/' + os.path.basename(path))
+
+
+@contextlib.contextmanager
+def frozen(lab, node):
+    lab.nodes[node].send_signal(signal.SIGSTOP)
+    yield
+    lab.nodes[node].send_signal(signal.SIGCONT)
+
+
+def changes_after(name):
+    """How many changes the pack got after the last one of this database."""
+    with stock('b/.group', 'ro') as pack:
+        return pack.execute('SELECT count(*) FROM changes, files WHERE CAST(files.name AS TEXT) = ? AND number > change', (name,)).fetchone()[0]
+
+
+@case
+def a_commit_is_packed_before_a_crowd_of_new_files(lab):
+    create('a/x.db'), lab.cluster()
+    with frozen(lab, 'a'):
+        arrive(crowd('new')), run('a/x.db', 'INSERT INTO t VALUES(1)')
+    become_equal('a', 'b')
+    assert changes_after('x.db') > CROWD / 2
+
+
+@case
+def a_waiting_commit_is_packed_before_the_commits_of_a_crowd(lab):
+    paths = crowd('a', 500)  # inotify has room for their events
+    create('a/x.db'), lab.cluster(), insert(db := lab.waiting('a/x.db', timeout='60s'), 1), db.execute("PRAGMA tanist_ack_timeout='100ms'")
+    with frozen(lab, 'a'):
+        [run(path, 'PRAGMA synchronous=OFF; INSERT INTO t VALUES(1)') for path in paths]
+        assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+    become_equal('a', 'b')
+    assert changes_after('x.db') > 250
+
+
+@case
+def a_crowd_of_new_files_leaves_no_queue_on_a_narrow_link(lab):
+    narrow_group(lab), arrive(crowd('new', 150, 200000)), eventually(lambda: logged(lab, 'b') > 5)
+    assert logged(lab, 'a') - logged(lab, 'b') < 5
+
+
+@case
+def a_deletion_waits_for_its_copy_behind_a_crowd(lab):
+    narrow_group(lab)
+    with frozen(lab, 'a'):
+        run('a/s.db', 'INSERT INTO t VALUES(1)'), arrive(crowd('new', 30, 200000)), shutil.copy('a/s.db', 'a/copy.db'), os.remove('a/s.db')
+    become_equal('a', 'b')
+    assert 'found name=copy.db' in open('a.log').read().split('removed name=s.db')[0]
+
+
+def hang_at(name):
+    """The replica's apply thread hangs when it makes this file, and no longer at an earlier one."""
+    os.symlink(name + '-tanist-new', 'next'), os.rename('next', 'hang')
+
+
+def is_applied_before(lab, name):
+    """The hanging replica stores a commit, and may then go on up to that file."""
+    eventually(lambda: os.path.exists('hang.seen')), insert(db := lab.waiting('a/x.db'), 1), hang_at(name)
+    insert(db.execute("PRAGMA tanist_ack='applied:1'"), 2)
+    assert values('b/x.db') == [1, 2]
+    os.remove('hang'), become_equal('a', 'b')
+
+
+@case
+def a_replica_applies_commits_before_a_crowd_of_new_files(lab):
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        create('a/x.db'), lab.cluster()
+    hang_at('0.db'), arrive(crowd('new')), eventually(lambda: lab.databases('a')['found'] == CROWD)
+    is_applied_before(lab, '2999.db')
+
+
+@case
+def a_replica_applies_commits_while_it_compares_a_crowd(lab):
+    crowd('a'), create('a/x.db'), lab.cluster(), lab.stop('b'), hang_at('1999.db')
+    [os.remove('b/' + name) for name in ('.group-tanist/ledger', '1999.db', '998.db')]
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        lab.start('b')
+    is_applied_before(lab, '998.db')
