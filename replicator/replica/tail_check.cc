@@ -12,6 +12,7 @@ bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log,
     // A log without records is compared, too: the database has the commits up to its base.
     base_ = database.value_or(stat.base);
     end_ = database.value_or(stat.end);
+    log_end_ = stat.end;
     search_.emplace(base_, end_, PrimaryLog{view.epoch, view.primary_base, sync_base}, led);
     return true;
 }
@@ -34,7 +35,8 @@ std::optional<Lsn> TailCheck::question() const { return search_ ? search_->next(
 
 std::optional<Divergence> TailCheck::divergence() const {
     if (!search_ || search_->next() || search_->nothing_diverged()) return std::nullopt;
-    return Divergence{search_->common(), search_->proved(), view_.epoch, view_.primary_name};
+    return Divergence{search_->common(), search_->proved(), view_.epoch, view_.primary_name,
+                      log_end_};
 }
 
 }  // namespace tanist

@@ -33,6 +33,7 @@ class TailCheck {
     ReceiverView view_;
     bool waiting_ = false;
     LogPoint base_, end_;  // of the search; known even if the log is damaged
+    LogPoint log_end_;
     std::optional<HistorySearch> search_;
 };
 

@@ -42,9 +42,9 @@ Status RoleChange::save_tail(const Divergence& found) {
         return set_log_aside(site_.layout);
     }
     auto log = TANIST_TRY(std::move(opened));
-    // The log has lost its end since the comparison, so the restarted replica compares again.
-    if (found.proved && TANIST_TRY(database_beyond_log(site_.layout, log->end())))
-        return ok_status();
+    // While the finding waited for this thread, the replica may have confirmed commits of a later
+    // primary. The log may also have lost its end. The restarted replica then compares again.
+    if (log->end() != found.log_end) return ok_status();
     // All logs share the point before the first record, so that point says nothing about later
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};

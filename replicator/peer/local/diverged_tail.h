@@ -26,6 +26,7 @@ struct Divergence {
     bool proved = false;
     Epoch primary_epoch;
     std::string primary;
+    LogPoint log_end;  // at the comparison; the finding says nothing about another log
 };
 
 // What a tail's last COMMIT has of the database.

@@ -1,0 +1,43 @@
+"""A daemon checks a condition, and then waits. The condition changes meanwhile."""
+import signal
+
+from groups import *
+from load_cases import join
+from member_cases import move_beside_a_slow_member
+from sync_cases import A, B, create_with_backup, set_up, start
+from voter_cases import elect
+from waiting_cases import C, promote_by_force, three_nodes
+
+D = 'd/x.db'
+
+
+def logs(node, words):
+    eventually(lambda: words in pathlib.Path(node + '.log').read_text(), f'{node} logs "{words}"')
+
+
+@contextlib.contextmanager
+def slow_sync(path, cause):
+    """Requires: a daemon obeys the link `slow`."""
+    os.symlink(path, 'slow'), cause(), eventually(lambda: os.path.exists('slow.seen'))
+    yield
+    os.remove('slow')
+
+
+def await_orders(lab, path):
+    """The node thread takes commands in the same queue as its other work."""
+    lab.tanist('resume', path)
+
+
+@case
+def a_replica_keeps_commits_that_it_confirmed_after_it_found_a_divergence(lab):
+    create(A, 0), lab.must('init', A), join(lab, 'bcd'), start(lab, 'a'), become_equal('a', 'b', 'c', 'd')
+    eventually(lambda: all('error' not in lab.tanist('switchover', A, '--to', to, '--dry-run') for to in 'bcd'))
+    lab.kill('c'), run(A, 'INSERT INTO t VALUES(1)'), become_equal('a', 'b', 'd'), lab.kill('a', 'b', 'd')
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        start(lab, 'b')
+    with slow_sync('audit.log', lambda: beside(await_orders, lab, B)):
+        start(lab, 'c'), promote_by_force(lab, C), logs('b', 'commits that the primary does not have'), lab.kill('c')
+        start(lab, 'd'), promote_by_force(lab, D), insert(lab.waiting(D), 2), lab.kill('d')
+    await_orders(lab, B)
+    assert lab.must('diverged', 'list', B)['diverged'] == []
+    promote_by_force(lab, B), shows(B, 0, 1, 2)
