@@ -41,3 +41,29 @@ def a_replica_keeps_commits_that_it_confirmed_after_it_found_a_divergence(lab):
     await_orders(lab, B)
     assert lab.must('diverged', 'list', B)['diverged'] == []
     promote_by_force(lab, B), shows(B, 0, 1, 2)
+
+
+def interrupt_promotion_of_b(lab):
+    three_nodes(lab), lab.kill('a', 'b')
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        start(lab, 'b')
+    os.symlink('-tanist/node', 'stop')
+    promote = lab.spawn([lab.build + '/tanist', 'promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes'], 'promote.log')
+    eventually(lambda: 'mark_pending' in pathlib.Path(B + '-tanist/node').read_text()), promote.kill(), lab.kill('b')
+
+
+@case
+def an_interrupted_promotion_that_waited_for_the_write_lock_yields_to_a_later_one(lab):
+    interrupt_promotion_of_b(lab)
+    with lab.write_lock(B):
+        lab.nodes['b'] = daemon = lab.spawn_on('b', [lab.build + '/tanistd', '--db', B, '--listen', lab.endpoint('b')], 'b.log')
+        eventually(lambda: os.path.abspath(B + '-shm') in lab.open_files('b'))
+        daemon.send_signal(signal.SIGSTOP), promote_by_force(lab, C)
+    eventually(lambda: 'error' not in lab.tanist('status', lab.endpoint('c'))), daemon.send_signal(signal.SIGCONT)
+    assert 'replica' in daemon.stdout.readline()
+    run(C, 'INSERT INTO t VALUES(1)'), shows(B, 0, 1)
+
+
+@case
+def an_interrupted_promotion_opens_if_it_is_the_only_one(lab):
+    interrupt_promotion_of_b(lab), start(lab, 'b'), run(B, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)

@@ -163,12 +163,21 @@ void RoleChange::maintain() {
 // still marked as a replica's, no process wrote to it since it reached its log's end. Then WRITE is
 // held until the engine watches, as in a promotion.
 Status RoleChange::finish_opening() {
-    {
-        auto hold = TANIST_TRY(site_.hold_writers(kOpeningPatience));
-        const bool untouched = role_.was_cut_short() && TANIST_TRY(hold.is_marked());
-        TANIST_TRY(hold.set_writable(true));
-        if (untouched) TANIST_TRY(role_.start_engine(true, false));
+    std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kOpeningPatience));
+    // This node was silent during that wait, so another one may have been promoted.
+    if (!site_.host.epoch_guard().votes()) {
+        NodeFile self = role_.file();
+        self.role = Role::fenced;  // as in refuse_successor()
+        const auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, self, nullptr));
+        if (news) {
+            hold.reset();
+            return demote(*news);
+        }
     }
+    const bool untouched = role_.was_cut_short() && TANIST_TRY(hold->is_marked());
+    TANIST_TRY(hold->set_writable(true));
+    if (untouched) TANIST_TRY(role_.start_engine(true, false));
+    hold.reset();
     if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
     return open_gate(std::nullopt);
 }
