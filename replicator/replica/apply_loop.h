@@ -54,6 +54,7 @@ class ApplyLoop {
     bool waits_for_readers();
     void ask_more();
     void save_former_state();
+    bool stop_sync_if_held();
     void try_install();
     void install_failed(const Error& error);
     void sync_failed(const Error& error);

@@ -176,19 +176,27 @@ void ApplyLoop::save_former_state() {
     }
 }
 
+// A sync would show readers the primary's present state.
+bool ApplyLoop::stop_sync_if_held() {
+    const bool has_database = applier_ || intent_.fsync_failed();
+    if (!has_database || !shared_.held.load() || shared_.installing.load()) return false;
+    hold_stopped_sync_ = true;
+    sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
+    return true;
+}
+
 // The sync's log must be durable up to the end of the copy before the database may reach that
 // point.
 void ApplyLoop::try_install() {
-    if (!sink_) return;
-    // A sync would show readers the primary's present state.
-    if ((applier_ || intent_.fsync_failed()) && shared_.held.load() && !shared_.installing.load()) {
-        hold_stopped_sync_ = true;
-        return sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
-    }
-    if (!end_) return;
+    if (!sink_ || stop_sync_if_held() || !end_) return;
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
     save_former_state();
+    if (stop_sync_if_held()) {  // the copy may have taken minutes
+        saved_at_ = {};         // and may expire before the release
+        if (shared_.settings.apply_delay != 0s) shared_.control.set_notice("");
+        return;
+    }
     unpacker_.reset();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);

@@ -67,3 +67,15 @@ def an_interrupted_promotion_that_waited_for_the_write_lock_yields_to_a_later_on
 @case
 def an_interrupted_promotion_opens_if_it_is_the_only_one(lab):
     interrupt_promotion_of_b(lab), start(lab, 'b'), run(B, 'INSERT INTO t VALUES(1)'), shows(C, 0, 1)
+
+
+@case
+def a_replica_that_is_held_while_it_saves_its_state_installs_no_sync(lab):
+    create_with_backup(0)
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        set_up(lab)
+    with slow_sync('/removed/*', lambda: (lab.stop('a'), run(A, 'DELETE FROM t'), start(lab, 'a'))):
+        beside(lab.tanist, 'hold', B), eventually(lambda: (lab.must('status', B).get('late') or {}).get('held'))
+    eventually(lambda: 'error' not in lab.tanist('hold', B))
+    assert values(B) == [1, 2]
+    lab.tanist('hold', '--release', B), shows(B)
