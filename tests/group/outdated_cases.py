@@ -79,3 +79,21 @@ def a_replica_that_is_held_while_it_saves_its_state_installs_no_sync(lab):
     eventually(lambda: 'error' not in lab.tanist('hold', B))
     assert values(B) == [1, 2]
     lab.tanist('hold', '--release', B), shows(B)
+
+
+@case
+def a_moved_primary_writes_the_fence_of_an_operator_when_its_disk_works_again(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'), move_beside_a_slow_member(lab):
+        os.symlink('/d/*/node.new-*', 'fail')
+        assert 'error' in lab.tanist('fence', 'd')
+        os.remove('fail'), eventually(lambda: 'every write is refused' in lab.problems('d'))
+        lab.kill('a'), lab.serve('a', '--db', 'd/', *lab.options)
+    eventually(lambda: lab.must('status', 'd')['replicas'][0]['state'] == 'streaming'), await_orders(lab, 'd')
+    assert lab.must('fence', 'd')['already']
+
+
+@case
+def a_moved_primary_says_why_it_cannot_end_its_fence(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'), move_beside_a_slow_member(lab):
+        os.symlink('/d/*/node.new-*', 'fail')
+    logs('a', 'the fence stays'), os.remove('fail'), lab.streams('d')

@@ -148,11 +148,15 @@ void RoleChange::maintain() {
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
-    if (role_.file().awaits_member && !unwritten_fence_ && role_.engine() &&
-        !role_.engine()->superseded() && is_followed_by_all(site_)) {
-        // The write ends `awaits_member`, because each failed try would lift the mark for a moment.
-        const Status ended = role_.write(role_.file()) ? unfence("tanistd", false) : ok_status();
-        if (!ended) note(NoteLevel::error, "the fence stays", {{"reason", ended.error().message}});
+    if (role_.file().awaits_member && role_.engine() && !role_.engine()->superseded() &&
+        (unwritten_fence_ || is_followed_by_all(site_))) {
+        // The write ends `awaits_member`. Otherwise a restart would end an operator's fence, and
+        // each failed unfence would lift the mark for a moment.
+        Status done = role_.write(role_.file());
+        if (done && !unwritten_fence_) done = unfence("tanistd", false);
+        if (done) forget_unwritten_fence();
+        if (!done && std::exchange(fence_logged_, done.error().message) != done.error().message)
+            note(NoteLevel::error, "the fence stays", {{"reason", fence_logged_}});
     }
     // A replica has no fence, and may be elected. So an operator's fence defers the demotion.
     if (demotion_due_ && role_.engine() && !is_fenced_by_operator())

@@ -96,6 +96,7 @@ class RoleChange {
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
     bool demotion_due_ = false;
     std::string demotion_logged_;  // why the demotion is still due
+    std::string fence_logged_;     // why the fence of a moved primary stays
     std::string capture_problem_;  // see all_is_captured()
 };
 
