@@ -97,3 +97,15 @@ def a_moved_primary_says_why_it_cannot_end_its_fence(lab):
     with lab.failing_disk(SYNCS_FAIL='fail'), move_beside_a_slow_member(lab):
         os.symlink('/d/*/node.new-*', 'fail')
     logs('a', 'the fence stays'), os.remove('fail'), lab.streams('d')
+
+
+@case
+def recover_asks_once_more_if_its_loss_has_changed(lab):
+    elect(lab, 'abc', 'durable:1'), lab.streams('a', 2), lab.kill('c'), lab.kill('a'), os.remove('c/.group-tanist/ballot'), lab.start('c')
+    keyboard, terminal = os.openpty()
+    recover = lab.spawn([lab.build + '/tanist', 'recover', 'c', '--accept-suspect'], 'recover.log', stdin=terminal, stdout=terminal)
+    os.close(terminal), (screen := open(keyboard)).readline()
+    lab.kill('c'), lab.start('a'), lab.streams(lab.leader()), lab.kill('a', 'b'), lab.start('b'), lab.start('c'), os.write(keyboard, b'yes\n')
+    assert any('CHANGED' in line for line in screen)
+    eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('lost_ballot')), os.write(keyboard, b'yes\n')
+    assert recover.wait(PATIENCE) == 0
