@@ -35,7 +35,7 @@ def changes_after(name):
 def a_commit_is_packed_before_a_crowd_of_new_files(lab):
     create('a/x.db'), lab.cluster()
     with frozen(lab, 'a'):
-        arrive(crowd('new')), run('a/x.db', 'INSERT INTO t VALUES(1)')
+        arrive(crowd('new')), insert(kept_open := stock('a/x.db').thing, 1)
     become_equal('a', 'b')
     assert changes_after('x.db') > CROWD / 2
 
