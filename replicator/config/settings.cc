@@ -379,12 +379,9 @@ Status apply_entry(Settings& settings, const std::string& path, const TomlEntry&
         std::string name = entry.table.empty() ? entry.key : entry.table + "." + entry.key;
         return toml_error(path, entry.line, "unknown setting " + name);
     }
-    if (role != Role::unknown && row->only != Role::unknown && row->only != role) {
-        return toml_error(path, entry.line,
-                          entry.key + std::string(" means nothing on a ") +
-                              (role == Role::primary ? "primary" : "replica") +
-                              "; remove the line");
-    }
+    // A replica needs the other settings of a primary when it is promoted.
+    if (role == Role::replica && entry.key == "replicas")
+        return toml_error(path, entry.line, "replicas means nothing on a replica; remove the line");
     if (is_command(*row)) {
         return toml_error(path, entry.line, entry.key + ": " + where_commands_belong(*row));
     }

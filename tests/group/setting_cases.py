@@ -208,3 +208,10 @@ def a_forced_primary_that_is_listed_with_nofailover_keeps_its_priority(lab):
     lab.leader(), lab.streams('a'), lab.kill('a', 'w'), restart(lab, 'b'), eventually(lambda: 'no primary is known' in lab.problems('b'))
     lab.fail_over(), eventually(lambda: 'does not answer' in lab.must('status', 'b')['notice'], 'it has looked for changes')
     assert lab.leader() == 'b' and listed() == [(True, 0)]
+
+
+@case
+def an_ack_from_before_the_join_counts_after_a_promotion(lab):
+    lab.start('b'), lab.stop('b'), lab.set('b', ack='durable:1', ack_timeout='100ms')
+    create(A), lab.cluster(), lab.fail_over()
+    assert failure(lab.connect('b/x.db'), 'INSERT INTO t VALUES(1)') in (ROLLED_BACK, UNCONFIRMED)

@@ -131,8 +131,7 @@ TEST_CASE("settings: a key that means nothing in this role is refused") {
     SettingsFile file;
     CHECK(starts(file.complaint("\nreplicas = []\n", Role::replica),
                  "2: replicas means nothing on a replica"));
-    CHECK(starts(file.complaint("ship = \"auto\"\n", Role::replica),
-                 "1: ship means nothing on a replica"));
+    CHECK(file.read("ack = \"durable:1\"\n", Role::replica).ok());
     CHECK(file.read("replicas = []\n", Role::primary).ok());
     CHECK(file.read("log_level = \"info\"\n", Role::replica).ok());
 }
