@@ -123,6 +123,7 @@ Status FileView::refresh() {
     frames_.clear();
     file_was_read_ = is_written_ = false;
     const LockKind users = lock_on(file_, kDatabaseLocks);
+    is_exclusive_ = users == LockKind::exclusive;
     is_open_ = index_.is_open() && is_connected();
     if (is_open_ && users == LockKind::none && held_ != Held::wal) {
         return refused(path_ +
@@ -461,6 +462,9 @@ Status FileView::lock_wal() {
                         try_lock(index_, kConnectedLock, LockKind::shared);
     held_ = Held::wal;
     if (locked) return ok_status();
+    if (is_exclusive_)
+        return refused(path_ +
+                       " has an exclusive lock; if that lasts, end the program that has it");
     return refused(LockHolder(index_.fd()).describe_writer(path_));
 }
 

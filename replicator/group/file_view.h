@@ -70,6 +70,9 @@ class FileView {
     bool is_written() const { return is_written_; }  // a commit may follow without another write
     bool is_wal_mode() const { return is_wal_mode_; }
     bool is_left_over() const { return is_left_over_; }  // refresh() needs keep()
+    // At refresh(), a program had locking_mode=EXCLUSIVE or was in its last close. In that mode
+    // SQLite takes no lock of the wal-index, so is_written() proves nothing.
+    bool is_exclusive() const { return is_exclusive_; }
     bool is_closing() const { return lock_on(file_, kDatabaseLocks) == LockKind::exclusive; }
     bool has_other_users() const;
     // Others hold WRITE and CHECKPOINT. For a moment, a writer beside a passive checkpoint does,
@@ -151,6 +154,7 @@ class FileView {
     bool is_open_ = false;
     bool is_left_over_ = false;
     bool is_written_ = false;
+    bool is_exclusive_ = false;
     bool file_was_read_ = false;
     uint32_t indexed_after_ = 0;                     // `frames_` covers the frames after this one
     std::unordered_map<uint32_t, uint32_t> frames_;  // the newest frame of each page

@@ -505,6 +505,8 @@ Status Packer::drain(Nanos patience) {
         if (!listen() && late == work_.end() && backlog_.empty() && scan_due_.ns != 0)
             return refuse_unpacked_commits();
         if (boot_now() < give_up) continue;
+        if (late != work_.end() && late->second.failing_since.ns != 0 && !late->second.job)
+            return Error{Errc::busy, late->second.failure.message};
         return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
                                      " is still being written or read; try again"};
     }

@@ -411,7 +411,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         work.began_write_back = work.is_written_back = false;
     }
     // A closed connection leaves only the stamp to prove that the file is unchanged.
-    const bool is_settled = !view.is_written() && view.place().stamp_counts;
+    const bool is_settled = !view.is_written() && !view.is_exclusive() && view.place().stamp_counts;
     const bool stays = view.is_kept() && view.bytes() >= limits::kLargeFileBytes &&
                        !(work.is_written_back && is_settled);
     work.releases &= view.is_kept() ? stays && !view.has_other_users()

@@ -104,3 +104,27 @@ def a_checkpoint_that_waits_without_the_write_lock_gets_its_mark(lab):
     assert not is_marked()
     fcntl.lockf(index, fcntl.LOCK_UN, 1, write), fcntl.lockf(index, fcntl.LOCK_UN, 1, read_4), reader.execute('COMMIT')
     eventually(is_marked)
+
+
+EXCLUSIVE = 'SELECT * FROM t; PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1);'
+
+
+@case
+def a_slow_commit_under_an_exclusive_lock_needs_no_later_write(lab):
+    create(A), create('a/y.db'), lab.cluster()
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        shell = lab.spawn(['sqlite3', A], 'shell.log', stdin=subprocess.PIPE)
+    print(EXCLUSIVE, file=shell.stdin, flush=True), shows(B, 1), os.symlink('x.db-wal', 'hang')
+    print('INSERT INTO t VALUES(2);', file=shell.stdin, flush=True), eventually(lambda: os.path.exists('hang.seen'))
+    insert(lab.waiting('a/y.db'), 1), os.remove('hang')
+    eventually(lambda: values(B) == [1, 2], 'the commit arrives before the next scan', 30)
+
+
+@case
+def doctor_and_a_switchover_name_an_exclusive_lock_in_a_group(lab):
+    create(A), lab.cluster()
+    with stock(A) as db:
+        db.executescript(EXCLUSIVE)
+        assert 'exclusive lock on x.db' in str(lab.tanist('doctor', 'a'))
+        assert 'x.db has an exclusive lock' in str(lab.tanist('switchover', 'a', '--to', 'b'))
+    assert 'exclusive lock' not in str(lab.tanist('doctor', 'a'))

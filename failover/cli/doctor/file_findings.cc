@@ -1,5 +1,6 @@
 #include "failover/cli/doctor/findings.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
 
@@ -47,6 +48,26 @@ void find_checksums(const Layout& layout, Findings& findings) {
                    "if reads fail with SQLITE_IOERR_DATA, do not load cksumvfs");
 }
 
+// A last close, or a commit with a rollback journal, has that lock only for a moment.
+void find_exclusive_locks(const Layout& group, Findings& findings) {
+    const Result<std::vector<std::string>> names = list_files(group);
+    if (!names) return;
+    NameSet locked(names->begin(), names->end());
+    const auto is_free = [&](const std::string& name) {
+        if (!read_header(group.path_of(name))) return true;
+        const Result<File> file = File::open_unchecked(group.path_of(name), File::Mode::read);
+        return !file || lock_on(*file, kDatabaseLocks) != LockKind::exclusive;
+    };
+    for (const Instant end = boot_now() + 1s; boot_now() < end; pause_for(10ms)) {
+        std::erase_if(locked, is_free);
+        if (locked.empty()) return;
+    }
+    findings.fails("locking mode",
+                   "a program holds an exclusive lock on " + say_names(locked) +
+                       ", so a switchover or a fence cannot finish",
+                   kRemedyForExclusive);
+}
+
 // The tree below a group may be huge, so the search ends `depth` levels below `directory`.
 void collect_unmatched(const Layout& layout, const Patterns& patterns, const std::string& directory,
                        int depth, NameSet& found) {
@@ -80,7 +101,9 @@ void find_unmatched(const Layout& layout, Findings& findings) {
 
 void find_files(const Layout& layout, Findings& findings) {
     find_checksums(layout, findings);
-    if (layout.is_group()) find_unmatched(layout, findings);
+    if (!layout.is_group()) return;
+    find_exclusive_locks(layout, findings);
+    find_unmatched(layout, findings);
 }
 
 }  // namespace tanist

@@ -11,6 +11,10 @@
 
 namespace tanist {
 
+inline constexpr const char* kRemedyForExclusive =
+    "take PRAGMA locking_mode=EXCLUSIVE out of the application, or start it with tanist.so in "
+    "LD_PRELOAD";
+
 enum class FindingLevel { ok, warn, fail };
 
 struct Finding {

@@ -126,7 +126,7 @@ void find_database(const Layout& layout, Findings& findings) {
         find_settings_of_database(db, findings);
     } else if ((rc & 0xff) == SQLITE_BUSY) {
         findings.fails("locking mode", "another process holds an exclusive lock on the database",
-                       "take PRAGMA locking_mode=EXCLUSIVE out of the application");
+                       kRemedyForExclusive);
     } else if ((rc & 0xff) == SQLITE_NOTADB) {
         findings.fails("database", not_a_database(layout.db),
                        "check the path; restore a backup if it is damaged");
