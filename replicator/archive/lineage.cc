@@ -1,7 +1,9 @@
 #include "replicator/archive/lineage.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
+#include <span>
 
 #include "replicator/config/patterns.h"
 #include "replicator/os/clock.h"
@@ -20,17 +22,29 @@ std::string mark_text(const std::string& path, GroupId history) {
     return to_string(history) + " " + std::to_string(file ? file->modified_ns : 0);
 }
 
-// The oldest ancestor of this history. It may have expired.
-GroupId root_of(const std::vector<HistorySpan>& spans, const HistorySpan& span) {
-    GroupId root = span.history.group();
-    for (size_t step = 0; step < spans.size(); ++step) {
-        const auto at =
-            std::ranges::find(spans, root, [](const auto& one) { return one.history.group(); });
-        if (at == spans.end() || at->origin.parent.is_zero()) break;
-        root = at->origin.parent;
+// The oldest ancestor of each history. That ancestor may have expired. Each start on an empty
+// machine adds a generation, so there may be thousands.
+class Roots {
+  public:
+    explicit Roots(std::span<const HistorySpan> spans) {
+        for (const HistorySpan& span : spans) {
+            // A link that would close a cycle is left out.
+            const GroupId root = of(span.origin.parent);
+            if (!root.is_zero() && root != span.history.group())
+                ancestors_.emplace(span.history.group(), root);
+        }
     }
-    return root;
-}
+    GroupId of(const HistorySpan& span) const { return of(span.history.group()); }
+
+  private:
+    // If parents precede their children in the spans, this takes one step.
+    GroupId of(GroupId group) const {
+        while (ancestors_.contains(group)) group = ancestors_.at(group);
+        return group;
+    }
+
+    std::map<GroupId, GroupId> ancestors_;
+};
 
 std::string describe(const HistorySpan& span) {
     return span.history.where() + " (" + span.origin.database + ", " +
@@ -108,13 +122,13 @@ void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
 
 std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
                                     const std::string& database) {
-    std::set<GroupId> roots;
+    const Roots roots(spans);
+    std::set<GroupId> own;
     for (const HistorySpan& span : spans) {
-        if (may_be_of(span, database)) roots.insert(root_of(spans, span));
+        if (may_be_of(span, database)) own.insert(roots.of(span));
     }
     std::vector<HistorySpan> lineage = spans;
-    std::erase_if(lineage,
-                  [&](const HistorySpan& span) { return !roots.contains(root_of(spans, span)); });
+    std::erase_if(lineage, [&](const HistorySpan& span) { return !own.contains(roots.of(span)); });
     return lineage;
 }
 
@@ -136,9 +150,10 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
     }
     if (fitting.empty()) return &*first;  // its plan says what is missing
     const HistorySpan* last = std::ranges::max(fitting, {}, &HistorySpan::ended);
+    const Roots roots(spans);
     for (const HistorySpan* other : fitting) {
         const char* doubt = position ? "two clusters in this archive have that position"
-                            : root_of(spans, *other) != root_of(spans, *last)
+                            : roots.of(*other) != roots.of(*last)
                                 ? "this archive holds two unrelated databases"
                             : other->overlaps(*last) || other->ended == last->ended
                                 ? "two clusters wrote to this archive at the same time"
@@ -189,8 +204,9 @@ std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>
         const auto next = std::ranges::find(rest, true, &HistorySpan::has_base);
         const bool over = next != rest.end() && next->origin.began <= horizon &&
                           span->ended <= next->origin.began;
+        const Roots roots(rest);
         const bool connected = std::ranges::all_of(rest, [&](const HistorySpan& one) {
-            return !one.has_base || root_of(rest, one) == root_of(rest, own);
+            return !one.has_base || roots.of(one) == roots.of(own);
         });
         if (!over || !connected || span->origin.database != own.origin.database) break;
         expired.push_back(&*span);
