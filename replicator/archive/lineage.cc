@@ -46,6 +46,13 @@ class Roots {
     std::map<GroupId, GroupId> ancestors_;
 };
 
+bool are_related(std::span<const HistorySpan> spans, const HistorySpan& own) {
+    const Roots roots(spans);
+    return std::ranges::all_of(spans, [&](const HistorySpan& span) {
+        return !span.has_base || roots.of(span) == roots.of(own);
+    });
+}
+
 std::string describe(const HistorySpan& span) {
     return span.history.where() + " (" + span.origin.database + ", " +
            to_string(span.origin.began) + " to " + to_string(span.ended) + ")";
@@ -195,22 +202,27 @@ std::string describe_conflict(const std::vector<HistorySpan>& spans, const Histo
     return "";
 }
 
-// A history stays as long as it is the only link between two others.
+// A history stays as long as it is the only link between two that stay.
 std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
                                                   const HistorySpan& own, UtcTime horizon) {
-    std::vector<const HistorySpan*> expired;
-    for (auto span = spans.begin(); &*span != &own; ++span) {
-        const std::vector<HistorySpan> rest(span + 1, spans.end());
-        const auto next = std::ranges::find(rest, true, &HistorySpan::has_base);
-        const bool over = next != rest.end() && next->origin.began <= horizon &&
-                          span->ended <= next->origin.began;
-        const Roots roots(rest);
-        const bool connected = std::ranges::all_of(rest, [&](const HistorySpan& one) {
-            return !one.has_base || roots.of(one) == roots.of(own);
-        });
-        if (!over || !connected || span->origin.database != own.origin.database) break;
-        expired.push_back(&*span);
+    auto kept = spans.begin();
+    for (; &*kept != &own; ++kept) {
+        const auto next = std::ranges::find(kept + 1, spans.end(), true, &HistorySpan::has_base);
+        const bool over = next != spans.end() && next->origin.began <= horizon &&
+                          kept->ended <= next->origin.began;
+        if (!over || kept->origin.database != own.origin.database) break;
     }
+    while (kept != spans.begin() && !are_related({kept, spans.end()}, own)) --kept;
+    // A restore to an earlier moment abandons a line of histories. That line goes from its end and
+    // the ancestors from their beginning, so a removal that is cut short leaves all related.
+    std::vector<const HistorySpan*> expired, ancestors;
+    GroupId ancestor = Roots({kept, spans.end()}).of(own);
+    for (auto span = std::make_reverse_iterator(kept); span != spans.rend(); ++span) {
+        const bool is_ancestor = span->history.group() == ancestor;
+        (is_ancestor ? ancestors : expired).push_back(&*span);
+        if (is_ancestor) ancestor = span->origin.parent;
+    }
+    expired.insert(expired.end(), ancestors.rbegin(), ancestors.rend());
     return expired;
 }
 

@@ -49,8 +49,8 @@ Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpa
 std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 
 // The histories of the same path that ended before `own` began, and that no restore to a moment
-// after `horizon` would choose. The oldest comes first. Requires: restores connect all of `spans`.
-// Pure.
+// after `horizon` would choose. Remove them in this order. Requires: restores connect all of
+// `spans`. Pure.
 std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
                                                   const HistorySpan& own, UtcTime horizon);
 

@@ -117,3 +117,22 @@ def a_database_without_its_origin_is_no_pack_for_a_similar_table(lab):
     create('a/x.db', 1), run('a/x.db', 'CREATE TABLE tanist_group_10(v /* CREATE TABLE tanist_group_1(patterns) */)')
     lab.must('init', 'a/x.db'), start(lab, 'a'), lab.wait_archived('a/x.db'), lose(lab, 'a'), os.remove(*glob.glob('archive/*/origin'))
     assert restored(lab) == [1]
+
+
+def live_briefly(lab, *days):
+    """On each of these days from now, a new machine restores the database and is lost. Returns their histories."""
+    made = []
+    for day in days:
+        before = set(glob.glob('archive/*'))
+        with lab.wrong_clock(day * 86400):
+            fill(lab, 'a/x.db'), shutil.rmtree('a'), os.mkdir('a')
+        made += set(glob.glob('archive/*')) - before
+    return made
+
+
+@case
+def lineage_expires_after_a_restore_from_an_earlier_history(lab):
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), (old := live_briefly(lab, -3, -2, -1))
+    lab.must('restore', old[0], 'a/x.db'), lab.must('init', 'a/x.db'), start(lab, 'a', '--keep', '1s')
+    eventually(lambda: not any(map(os.path.exists, old)))
+    assert restored(lab) == [1]

@@ -354,6 +354,16 @@ TEST_CASE_FIXTURE(Archive, "lineage: a parent that has grown beside its child is
     CHECK(choose_history(spans, Latest{}).error().code == Errc::refused);
 }
 
+TEST_CASE_FIXTURE(Archive, "lineage: an abandoned line expires as a whole, from its end") {
+    std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40), span(3, 50, 60),
+                                      span(4, 70, 80), span(5, 90, 95)};
+    spans[3].origin.parent = group_of(1);
+    using Order = std::vector<const HistorySpan*>;
+    CHECK(expired_histories(spans, spans[4], at(69)) == Order{&spans[0]});
+    CHECK(expired_histories(spans, spans[4], at(99)) ==
+          Order{&spans[2], &spans[1], &spans[0], &spans[3]});
+}
+
 TEST_CASE_FIXTURE(Archive, "lineage: a history expires when its successor reaches the horizon") {
     std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40), span(3, 50, 60)};
     CHECK(expired_histories(spans, spans[2], at(29)).empty());
