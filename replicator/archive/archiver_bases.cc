@@ -309,10 +309,14 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
     const bool is_settled =
         now - own->origin.began > kSurveysOfOverlap * survey_interval(options_.settings);
     histories_ = conflict.empty() && is_settled && &*own == &spans.back() ? all.size() : 0;
-    const std::vector<const HistorySpan*> expired = expired_histories(spans, *own, horizon);
+    const std::vector<const HistorySpan*> expired =
+        expired_histories(spans, *own, std::max(horizon, clock_.horizon(spans, now)));
     if (conflict.empty() && !expired.empty()) {
         TANIST_TRY(check_base(history_, found.latest->base, damaged_));
-        for (const HistorySpan* span : expired) TANIST_TRY(remove_history(span->history));
+        for (const HistorySpan* span : expired) {
+            TANIST_TRY(remove_history(span->history));
+            TANIST_TRY(pause(Nanos(0)));  // a stop must not wait for thousands
+        }
     }
     const Lock lock(mutex_);
     conflict_ = conflict;

@@ -62,6 +62,14 @@ UtcTime RetentionClock::horizon(const Catalog& recent, UtcTime today, Instant no
     return (now - steady_since_ >= proof ? today : latest_shown(recent, today - proof)) - keep_;
 }
 
+UtcTime RetentionClock::horizon(const std::vector<HistorySpan>& spans, UtcTime today) const {
+    UtcTime present;
+    for (const HistorySpan& span : spans) {
+        if (span.ended <= today - std::min(keep_, kClockIsBelievedAfter)) present = span.ended;
+    }
+    return present - keep_;
+}
+
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now) {
     Catalog kept;

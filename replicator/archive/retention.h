@@ -2,6 +2,7 @@
 // is never removed by its own writer, however old it is.
 #pragma once
 
+#include "replicator/archive/lineage.h"
 #include "replicator/archive/plan.h"
 #include "replicator/base/instant.h"
 
@@ -16,6 +17,9 @@ class RetentionClock {
     // `today` and `now` are readings of one moment. Call at least hourly, or drift counts as a
     // jump.
     UtcTime horizon(const Catalog& recent, UtcTime today, Instant now);
+    // The horizon that the ends of `spans` prove. A machine that is replaced daily has no old file
+    // of its own, and its clock never runs long enough.
+    UtcTime horizon(const std::vector<HistorySpan>& spans, UtcTime today) const;
 
   private:
     std::chrono::milliseconds keep_;

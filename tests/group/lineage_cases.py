@@ -136,3 +136,12 @@ def lineage_expires_after_a_restore_from_an_earlier_history(lab):
     lab.must('restore', old[0], 'a/x.db'), lab.must('init', 'a/x.db'), start(lab, 'a', '--keep', '1s')
     eventually(lambda: not any(map(os.path.exists, old)))
     assert restored(lab) == [1]
+
+
+@case
+def lineage_expires_although_no_machine_lives_for_a_day(lab):
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), (made := live_briefly(lab, -50, -40, -20, -2))
+    with lab.wrong_clock(365 * 86400):  # this clock must not count
+        daemon = lab.daemon('a/x.db', *filling(lab))
+    eventually(lambda: not os.path.exists(made[0])), daemon.terminate(), daemon.wait()
+    assert all(map(os.path.exists, made[1:])) and restored(lab) == [1]
