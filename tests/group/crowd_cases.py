@@ -3,7 +3,7 @@ import shutil
 import signal
 
 from groups import *
-from long_cases import logged, narrow_group
+from long_cases import logged, narrow_group, relay
 
 CROWD = 3000
 
@@ -94,3 +94,13 @@ def a_replica_applies_commits_while_it_compares_a_crowd(lab):
     with lab.failing_disk(OWN_WRITES_HANG='hang'):
         lab.start('b')
     is_applied_before(lab, '998.db')
+
+
+@case
+def acknowledgements_do_not_each_name_a_late_crowd(lab):
+    paths = crowd('a')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create('a/x.db'), lab.cluster(), lab.kill('a'), (carried := relay(lab, 'b')), lab.start('a'), lab.streams('a')
+    os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
+    insert(lab.waiting('a/x.db', 'applied:1'), 0), carried.clear(), lab.waiting('a/x.db').executescript('INSERT INTO t VALUES(1);' * 500)
+    assert sum(carried) < 500 * CROWD * 8

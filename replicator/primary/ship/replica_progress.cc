@@ -54,7 +54,7 @@ struct ReplicaProgress::State {
     std::string reason;
     NodeKey node;
     Lsn received, durable, applied;
-    LateFiles late_files;  // of the last acknowledgement
+    LateFiles late_files;  // the last list, while it says more than `applied`
     uint64_t session = 0;
     // Cumulative since the session's start. Invariant: sent <= credit.
     uint64_t sent = 0;
@@ -349,7 +349,9 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     durable = later(ack.durable, durable);
     applied = later(ack.applied, applied);
     bool changed = received != was[0] || durable != was[1] || applied != was[2];
-    changed |= std::exchange(late_files, ack.late) != ack.late;
+    // The replica sends a long list seldom, and the last one stays true.
+    const bool keeps_list = follows && ack.late.names.empty() && applied < late_files.others;
+    if (!keeps_list) changed |= std::exchange(late_files, ack.late) != ack.late;
     if (phase == Phase::streaming &&
         std::max({received, applied, late_files.others}) > log.end.position.lsn) {
         return fail("it acknowledged what was never sent", false);
@@ -369,7 +371,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
         backoff = limits::kReconnectMin;
     }
     if (changed && phase == Phase::streaming) {
-        emit(output::Acknowledged{received, durable, applied, ack.late});
+        emit(output::Acknowledged{received, durable, applied, late_files});
     }
 }
 

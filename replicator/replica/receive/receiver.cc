@@ -211,6 +211,20 @@ void Receiver::State::ack_after(Instant since) {
     ack_at = std::min(ack_at.value_or(due), due);
 }
 
+// A long list in each acknowledgement would fill the link, and delay every confirmation.
+LateFiles Receiver::State::late_files_if_due() {
+    constexpr int64_t kNamesAlwaysSent = 32;
+    constexpr Nanos kPauseForName = std::chrono::microseconds(125);  // 64 kB a second
+    const int64_t names = std::ssize(late_files.names);
+    if (names <= kNamesAlwaysSent) return late_files;
+    if (now < session->late_files_due) {
+        ack_at = session->late_files_due;
+        return {};
+    }
+    session->late_files_due = now + names * kPauseForName;
+    return late_files;
+}
+
 void Receiver::State::ack() {
     ack_at.reset();
     last_ack = now;
@@ -221,7 +235,7 @@ void Receiver::State::ack() {
     if (sync_has_log()) ack.durable = std::min(ack.durable, sync_begin.base.lsn);
     // Until the sync is installed, the database and the sync's log do not belong together.
     ack.applied = sync == SyncStep::none ? applied : Lsn(0);
-    if (sync == SyncStep::none && session->takes_late_files) ack.late = late_files;
+    if (sync == SyncStep::none && session->takes_late_files) ack.late = late_files_if_due();
     ack.credit = session->credit.granted();
     ack.echo_ns = session->echo_ns;
     send(session->link, session->id, epoch, ack);

@@ -93,6 +93,7 @@ struct Receiver::State {
     void proceed();
     void welcome();
     void ack();
+    LateFiles late_files_if_due();
     void ack_after(Instant since);
     void data(const Envelope& envelope, const Data& data);
     bool wants_records(const Envelope& envelope) const;
