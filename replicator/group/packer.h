@@ -182,6 +182,7 @@ class Packer {
     std::map<std::string, Work> work_;
     NameSet overwritten_;                  // Work::overwritten of the files without a Work
     std::deque<std::string> backlog_;      // files that may have changed unseen
+    Instant backlog_since_;                // its files count as due since then
     NameSet arrivals_;                     // they may be known under another name
     NameSet behind_;                       // as in Layout::behind()
     NameSet directories_;                  // as in Layout::directories(): name, birth, subvolume

@@ -50,6 +50,7 @@ Status Packer::scan() {
     }
     for (const std::string& name : behind_) touch(name);
     for (const std::string& name : backlog_) more.erase(name);
+    if (backlog_.empty()) backlog_since_ = boot_now();
     backlog_.insert(backlog_.end(), more.begin(), more.end());
     return ok_status();
 }
@@ -134,6 +135,7 @@ Status Packer::accept_directory(const std::string& directory,
     return remove_path(path + kAccept);
 }
 
+// A scan does not show the order of changes, so a deletion must wait for all that it has found.
 Status Packer::take_backlog() {
     size_t jobs = std::ranges::count_if(work_, [now = boot_now()](const auto& one) {
         return one.second.due <= now && !one.second.job;
@@ -143,15 +145,19 @@ Status Packer::take_backlog() {
          ++polls, backlog_.pop_front()) {
         const std::string& name = backlog_.front();
         // A scan is no change, so the grace time of an absent file goes on.
-        if (const auto work = work_.find(name); work != work_.end() && work->second.changed)
+        if (const auto work = work_.find(name); work != work_.end() && work->second.changed) {
+            Instant& due = work->second.due;
+            if (due <= boot_now()) due = std::min(due, backlog_since_);
             continue;
+        }
         const KnownFile known = ledger_.get(name);
         const auto packed = pack_->find(name);
         if (pack_->failed()) return packed.error();
         if (packed && *packed && (*packed)->tag == known.tag && !(known.marked && is_writable()) &&
             watch_.patterns().match(name) && is_at_rest(layout_.path_of(name), known.place))
             continue;
-        touch(name);
+        Instant& due = touch(name).due;
+        due = std::min(due, backlog_since_);
         ++jobs;
     }
     return ok_status();

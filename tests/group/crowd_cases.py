@@ -66,6 +66,13 @@ def a_deletion_waits_for_its_copy_behind_a_crowd(lab):
     assert 'found name=copy.db' in open('a.log').read().split('removed name=s.db')[0]
 
 
+@case
+def a_deletion_that_a_scan_finds_waits_for_its_copy_behind_a_crowd(lab):
+    narrow_group(lab), lab.stop('a'), [os.rename(path, 'a/t' + os.path.basename(path)) for path in crowd('new', 60, 200000)]
+    shutil.copy('a/s.db', 'a/z.db'), os.remove('a/s.db'), lab.start('a'), become_equal('a', 'b')
+    assert 'found name=z.db' in open('a.log').read().split('removed name=s.db')[0]
+
+
 def hang_at(name):
     """The replica's apply thread hangs when it makes this file, and no longer at an earlier one."""
     os.symlink(name + '-tanist-new', 'next'), os.rename('next', 'hang')
