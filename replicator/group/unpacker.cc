@@ -252,6 +252,16 @@ Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_mo
             due.emplace_back(behind.due, &name);
     }
     std::ranges::sort(due);
+    // A large commit must not wait for a thread behind thousands of deletions.
+    const auto has_commits = [this](const std::string& name) {
+        return behind_.at(name).has_commits;
+    };
+    if (gives_way &&
+        std::ranges::none_of(long_work_, [&](auto& one) { return has_commits(one.first); })) {
+        const auto commit =
+            std::ranges::find_if(due, [&](auto& one) { return has_commits(*one.second); });
+        if (commit != due.end()) std::rotate(due.begin(), commit, commit + 1);
+    }
     for (const auto& [since, key] : due) {
         const std::string name = *key;  // updated() may erase the key
         Behind& behind = behind_.at(name);

@@ -111,3 +111,14 @@ def acknowledgements_do_not_each_name_a_late_crowd(lab):
     os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
     insert(lab.waiting('a/x.db', 'applied:1'), 0), carried.clear(), lab.waiting('a/x.db').executescript('INSERT INTO t VALUES(1);' * 500)
     assert sum(carried) < 500 * CROWD * 8
+
+
+@case
+def a_replica_applies_a_large_commit_before_it_deletes_a_crowd(lab):
+    paths = crowd('a')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create('a/x.db'), lab.cluster()
+    os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
+    lab.waiting('a/x.db').executescript('INSERT INTO ballast VALUES(randomblob(6000000)); INSERT INTO t VALUES(1)')
+    eventually(lambda: lab.databases('b')['pending'] > CROWD), os.remove('hang'), shows('b/x.db', 1)
+    assert len(glob.glob('b/*.db')) > CROWD / 2
