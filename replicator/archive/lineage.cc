@@ -120,6 +120,7 @@ void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
     }
     for (size_t pass = 0; pass < descents.size(); ++pass) {
         for (const auto& [parent, child] : descents) {
+            child->is_misdated |= child->origin.began < parent->ended;
             child->origin.began = std::max(child->origin.began, parent->ended + 1ms);
             child->ended = std::max(child->ended, child->origin.began);
         }

@@ -15,7 +15,7 @@ struct HistorySpan {
     UtcTime ended;  // the latest time of its records, at least Origin::began
     bool has_base = false;
     Position end = {};
-    bool is_misdated = false;  // its times contradict those of its parent or of a child
+    bool is_misdated = false;  // its times contradict those of an ancestor or of a child
 
     // Whether this history is the parent of `child`, and grew after the child began.
     bool outgrew(const HistorySpan& child) const {

@@ -65,6 +65,7 @@ UtcTime RetentionClock::horizon(const Catalog& recent, UtcTime today, Instant no
 UtcTime RetentionClock::horizon(const std::vector<HistorySpan>& spans, UtcTime today) const {
     UtcTime present;
     for (const HistorySpan& span : spans) {
+        if (span.is_misdated) continue;
         if (span.ended <= today - std::min(keep_, kClockIsBelievedAfter)) present = span.ended;
     }
     return present - keep_;

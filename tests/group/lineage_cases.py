@@ -145,3 +145,12 @@ def lineage_expires_although_no_machine_lives_for_a_day(lab):
         daemon = lab.daemon('a/x.db', *filling(lab))
     eventually(lambda: not os.path.exists(made[0])), daemon.terminate(), daemon.wait()
     assert all(map(os.path.exists, made[1:])) and restored(lab) == [1]
+
+
+@case
+def lineage_expires_by_no_clock_that_a_later_machine_contradicts(lab):
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), (made := live_briefly(lab, -6, -5, -4, 362, -2, -1))
+    with lab.wrong_clock(365 * 86400):
+        fill(lab, 'a/x.db'), (daemon := lab.daemon('a/x.db', *filling(lab)))
+    run('a/x.db', 'INSERT INTO t VALUES(2)'), lab.wait_archived('a/x.db'), daemon.terminate(), daemon.wait()
+    assert all(map(os.path.exists, made))
