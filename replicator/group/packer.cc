@@ -428,6 +428,10 @@ Status Packer::flush(Nanos patience) {
     const auto lock = enter();
     if (!leads_.load() || gate_ == Gate::closed || draining_) return ok_status();
     listen();
+    // A commit that was under way at the last look becomes visible without an event.
+    for (const auto& [name, work] : work_) {
+        if (!work.changed) touch(name);
+    }
     Instant began = boot_now();
     const auto is_late = [&](const auto& one) {
         const Work& work = one.second;

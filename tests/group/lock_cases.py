@@ -109,14 +109,27 @@ def a_checkpoint_that_waits_without_the_write_lock_gets_its_mark(lab):
 EXCLUSIVE = 'SELECT * FROM t; PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1);'
 
 
-@case
-def a_slow_commit_under_an_exclusive_lock_needs_no_later_write(lab):
+def hang_in_second_commit(lab, first):
+    """Returns the stock shell, after the packer has looked at its unfinished commit."""
     create(A), create('a/y.db'), lab.cluster()
     with lab.failing_disk(SYNCS_HANG='hang'):
-        shell = lab.spawn(['sqlite3', A], 'shell.log', stdin=subprocess.PIPE)
-    print(EXCLUSIVE, file=shell.stdin, flush=True), shows(B, 1), os.symlink('x.db-wal', 'hang')
-    print('INSERT INTO t VALUES(2);', file=shell.stdin, flush=True), eventually(lambda: os.path.exists('hang.seen'))
-    insert(lab.waiting('a/y.db'), 1), os.remove('hang')
+        shell = lab.spawn(['sqlite3', A], 'shell.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    print(first, file=shell.stdin, flush=True), shows(B, 1), os.symlink('x.db-wal', 'hang')
+    print('INSERT INTO t VALUES(2); SELECT 1;', file=shell.stdin, flush=True), eventually(lambda: os.path.exists('hang.seen'))
+    insert(lab.waiting('a/y.db'), 1)
+    return shell
+
+
+@case
+def a_stop_ships_a_slow_commit_that_has_just_ended(lab):
+    shell = hang_in_second_commit(lab, 'INSERT INTO t VALUES(1);')
+    eventually(lambda: not os.path.exists(B + '-wal'))  # the packer looks less often by now
+    os.remove('hang'), shell.stdout.readline(), lab.stop('a'), shows(B, 1, 2)
+
+
+@case
+def a_slow_commit_under_an_exclusive_lock_needs_no_later_write(lab):
+    hang_in_second_commit(lab, EXCLUSIVE), os.remove('hang')
     eventually(lambda: values(B) == [1, 2], 'the commit arrives before the next scan', 30)
 
 
