@@ -68,7 +68,7 @@ def a_deletion_waits_for_its_copy_behind_a_crowd(lab):
 
 @case
 def a_deletion_that_a_scan_finds_waits_for_its_copy_behind_a_crowd(lab):
-    narrow_group(lab), lab.stop('a'), [os.rename(path, 'a/t' + os.path.basename(path)) for path in crowd('new', 60, 200000)]
+    narrow_group(lab), lab.stop('a'), [os.rename(path, 'a/t' + os.path.basename(path)) for path in crowd('new', 2000, 8000)]
     shutil.copy('a/s.db', 'a/z.db'), os.remove('a/s.db'), lab.start('a'), become_equal('a', 'b')
     assert 'found name=z.db' in open('a.log').read().split('removed name=s.db')[0]
 
