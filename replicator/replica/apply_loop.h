@@ -112,6 +112,7 @@ class ApplyLoop {
     BadBlocks bad_blocks_;
     bool has_bad_block_ = false;  // the next sync replaces the file
     int asks_in_flight_ = 0;
+    uint64_t sync_number_ = 0;  // of the last SyncBegan
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed
     std::optional<LogPoint> installed_;       // the sync's log has not replaced the log yet

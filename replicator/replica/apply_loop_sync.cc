@@ -60,6 +60,7 @@ Result<std::string> save_at_log_end(const ReplicaShared& shared) {
 // From here on the database must not change, because the sync relies on pages that it finds in
 // place.
 void ApplyLoop::handle(receiver_action::SyncBegan& command) {
+    sync_number_ = command.number;
     if (!syncing_) apply_what_is_due();
     // Readers that have the lost files open would mix them with the new ones.
     if (wal_is_lost_ && file_.others())
@@ -96,10 +97,10 @@ void ApplyLoop::ask_more() {
         if (!ask) return sync_failed(ask.error());
         if (!*ask) break;
         ++asks_in_flight_;
-        shared_.to_net.put(receiver_event::SyncWantsRange{std::move(**ask)});
+        shared_.to_net.put(receiver_event::SyncWantsRange{sync_number_, std::move(**ask)});
     }
     if (asks_in_flight_ == 0 && sink_->complete())
-        shared_.to_net.put(receiver_event::SyncAskedAll{});
+        shared_.to_net.put(receiver_event::SyncAskedAll{sync_number_});
     SyncProgress now = sink_->progress();
     shared_.control->sync_done_bytes.store(now.bytes_done, std::memory_order_relaxed);
     shared_.control->sync_total_bytes.store(now.bytes_total, std::memory_order_relaxed);
@@ -141,7 +142,7 @@ void ApplyLoop::sync_failed(const Error& error) {
     } else if (shared_.installing.load()) {
         need_sync(error.message);
     }
-    shared_.to_net.put(receiver_event::SyncFailed{error.message});
+    shared_.to_net.put(receiver_event::SyncFailed{sync_number_, error.message});
 }
 
 // The cause of a sync may be an accident with the primary's file, and this may be the last good

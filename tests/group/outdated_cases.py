@@ -109,3 +109,21 @@ def recover_asks_once_more_if_its_loss_has_changed(lab):
     assert any('CHANGED' in line for line in screen)
     eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('lost_ballot')), os.write(keyboard, b'yes\n')
     assert recover.wait(PATIENCE) == 0
+
+
+def begin_sync_after(lab, script):
+    """When the replica has begun the sync, it reports that nothing is applied."""
+    lab.stop('a'), os.remove('a.log'), run(A, script), start(lab, 'a'), logs('a', 'state=syncing')
+    eventually(lambda: [(one['state'], one['applied']) for one in lab.must('status', A)['replicas']] == [('syncing', 0)])
+
+
+@case
+def a_sync_takes_no_pages_that_an_earlier_sync_asked_for(lab):
+    create(A, 0), set_up(lab), lab.must('verify', A)
+    with lab.hanging_thread('b', 'apply'):
+        begin_sync_after(lab, 'INSERT INTO t VALUES(1)')
+        begin_sync_after(lab, 'INSERT INTO ballast VALUES(randomblob(100000))')
+        lab.nodes['a'].send_signal(signal.SIGSTOP)  # as a slow link: both asks leave before an answer comes
+    eventually(lambda: pathlib.Path('b.log').read_text().count(' begins') >= 3), lab.must('status', lab.endpoint('b'))
+    lab.nodes['a'].send_signal(signal.SIGCONT), shows(B, 0, 1)
+    assert digest(B) == digest(A)

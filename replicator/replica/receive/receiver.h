@@ -101,15 +101,20 @@ struct NotAdopted {     // answers Adopt: it failed, and the next session repeat
 struct EpochDurable {
     Epoch epoch;
 };  // after PersistEpoch
-// Sync progress, from the sync sink.
+// Sync progress, from the sync sink. `number` is that of SyncBegan: the sink may still work on a
+// sync that was broken off. Only the sink breaks an install off, so SyncInstalled needs no number.
 struct SyncWantsRange {
+    uint64_t number;
     SyncAsk ask;
-};                       // hashes are ready, ask the primary
-struct SyncAskedAll {};  // the sink has no further range to ask for
+};  // hashes are ready, ask the primary
+struct SyncAskedAll {
+    uint64_t number;
+};  // the sink has no further range to ask for
 struct SyncInstalled {
     LogPoint at;
 };  // the pages are in the database, replayed to here
 struct SyncFailed {
+    uint64_t number;
     std::string reason;
 };
 // Answers Compare. The database shows the record `at`.
@@ -192,6 +197,7 @@ struct DropSyncLog {};  // append to the earlier log again; sent before any othe
 struct KeepSyncLog {};  // the database is the sync's, so its log replaces the earlier one
 struct SyncBegan {
     SyncBegin begin;
+    uint64_t number;
 };
 struct SyncGotPages {
     SyncPages pages;

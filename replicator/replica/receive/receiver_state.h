@@ -137,7 +137,7 @@ struct Receiver::State {
     }
     void on(const receiver_event::EpochDurable& event);
     void on(const receiver_event::SyncWantsRange& event);
-    void on(const receiver_event::SyncAskedAll&);
+    void on(const receiver_event::SyncAskedAll& event);
     void on(const receiver_event::SyncInstalled& event);
     void on(const receiver_event::SyncFailed& event);
     void on(const receiver_event::Compared& event);

@@ -70,7 +70,7 @@ void Receiver::State::on(const ev::SyncLogBegun& event) {
     session->sync_reset = session->sync_begun;
     sync = SyncStep::copying;
     sync_heard = now;
-    emit(act::SyncBegan{sync_begin});
+    emit(act::SyncBegan{sync_begin, sync_logs});
     ack();
 }
 
@@ -95,14 +95,15 @@ void Receiver::State::abort_sync() {
 }
 
 void Receiver::State::on(const ev::SyncWantsRange& event) {
-    if (sync != SyncStep::copying || !open()) return;
+    if (sync != SyncStep::copying || event.number != sync_logs || !open()) return;
     last_ask = std::max(last_ask, event.ask.ask);
     asks[event.ask.ask] = event.ask.count;
     sync_heard = now;
     send(session->sync_link, session->id, epoch, event.ask);
 }
 
-void Receiver::State::on(const ev::SyncAskedAll&) {
+void Receiver::State::on(const ev::SyncAskedAll& event) {
+    if (event.number != sync_logs) return;
     asked_all = true;
     ask_for_end();
 }
@@ -173,7 +174,7 @@ void Receiver::State::on(const ev::SyncLogKept&) {
 }
 
 void Receiver::State::on(const ev::SyncFailed& event) {
-    if (sync == SyncStep::none) return;
+    if (sync == SyncStep::none || event.number != sync_logs) return;
     drop_sync();
     reason = event.reason;
     if (session) break_session(RefuseCode::storage, "the sync failed here: " + event.reason);

@@ -72,7 +72,7 @@ struct ReceiverFixture {
         Envelope envelope;
         envelope.session = 77;
         envelope.epoch = Epoch(5);
-        receiver.step(receiver_event::SyncAskedAll{}, Instant{1});
+        receiver.step(receiver_event::SyncAskedAll{1}, Instant{1});
         receiver.step(receiver_event::Received{3, envelope, SyncEnd{{Epoch(5), Lsn(100)}, 10}},
                       Instant{1});
         const LogPoint at{{Epoch(5), Lsn(100)}, {}};
@@ -146,7 +146,7 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a sync brings no more pages than w
         3, {.session = 77, .epoch = Epoch(5), .lsn = {}}, SyncPages{1, false, 512, {1, 2}, {}}};
     open_session();
     open_sync(1);
-    receiver.step(receiver_event::SyncWantsRange{SyncAsk{1, 1, 3, {}}}, now);
+    receiver.step(receiver_event::SyncWantsRange{1, SyncAsk{1, 1, 3, {}}}, now);
     actions = receiver.step(two, now);
     CHECK(does<receiver_action::SyncGotPages>() != nullptr);
     actions = receiver.step(two, now);
@@ -355,6 +355,16 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a sync's log that is ready too lat
     CHECK(does<receiver_action::SyncBegan>() == nullptr);
     actions = receiver.step(receiver_event::SyncLogBegun{2}, Instant{1});
     CHECK(does<receiver_action::SyncBegan>() != nullptr);
+}
+
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: the sink's events of an earlier sync do nothing") {
+    open_session();
+    open_sync(1);
+    open_sync(2);
+    CHECK(receiver.step(receiver_event::SyncAskedAll{1}, now).empty());
+    CHECK(receiver.step(receiver_event::SyncWantsRange{1, SyncAsk{1, 1, 3, {}}}, now).empty());
+    CHECK(receiver.step(receiver_event::SyncFailed{1, "no room"}, now).empty());
+    CHECK_FALSE(receiver.step(receiver_event::SyncFailed{2, "no room"}, now).empty());
 }
 
 // Half of it may be in the database.

@@ -458,11 +458,11 @@ class World {
     void act(ract::KeepSyncLog&, Events&) {
         store_.push_back({StoreCommand::keep_sync, {}, {}, {}});
     }
-    void act(ract::SyncBegan&, Events& events) {
+    void act(ract::SyncBegan& began, Events& events) {
         for (uint32_t ask = 1; ask <= 3; ++ask) {
-            events.push_back(rev::SyncWantsRange{{ask, ask, 1, {}}});
+            events.push_back(rev::SyncWantsRange{began.number, {ask, ask, 1, {}}});
         }
-        events.push_back(rev::SyncAskedAll{});
+        events.push_back(rev::SyncAskedAll{began.number});
     }
     void act(ract::SyncGotPages&, Events&) {}
     void act(ract::SyncComplete& complete, Events&) { complete_ = complete.end.end; }
