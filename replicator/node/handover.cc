@@ -514,7 +514,8 @@ void Handover::opened() {
     const uint64_t lost =
         mine ? pending_->result["plan"].value("lost_commits_at_least", uint64_t{0}) : 0;
     const char* reason = !elections_.manual() ? "elected" : mine ? "operator" : "switchover";
-    if (role_.file().role != Role::fenced)
+    // The lease may have ended while the order waited. If it returns, watch_lease() runs the hook.
+    if (role_.role() == Role::primary && lease_gate(*site_.control, boot_now()) == LeaseGate::open)
         role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), reason, lost);
     note(NoteLevel::warning, "elected: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(role_.file().epoch.value)}});

@@ -127,3 +127,16 @@ def a_sync_takes_no_pages_that_an_earlier_sync_asked_for(lab):
     eventually(lambda: pathlib.Path('b.log').read_text().count(' begins') >= 3), lab.must('status', lab.endpoint('b'))
     lab.nodes['a'].send_signal(signal.SIGCONT), shows(B, 0, 1)
     assert digest(B) == digest(A)
+
+
+@case
+def a_node_whose_lease_ended_during_its_promotion_runs_no_on_promote(lab):
+    elect(lab, 'abw', 'durable:1'), lab.stop('b')
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        lab.start('b', '--on-promote', f'touch {lab.folder}/promoted')
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--dry-run'))
+    is_open = lambda: lab.must('status', 'b')['failover']['gate'] == 'open'
+    with slow_sync('audit.log', lambda: beside(lab.tanist, 'switchover', 'a')):
+        eventually(is_open), lab.kill('a', 'w'), eventually(lambda: not is_open())
+    logs('b', 'elected: this node'), lab.stop('b')
+    assert not os.path.exists('promoted')
