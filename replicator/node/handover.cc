@@ -341,7 +341,9 @@ void Handover::carry_out(failover::Action& order) {
 // always see commits that a failover may discard.
 void Handover::on(failover::action::BeginEpoch& order) {
     const Epoch next = order.token.epoch();
-    if (elections_.host()->view().promised > next) return;
+    // The order may be of a host that a failed command has stopped. The next one lacks its token.
+    const failover::NodeView view = elections_.host()->view();
+    if (view.promised > next || !view.token || view.token->epoch() != next) return;
     if (!failover::by_operator(order.token.terms.kind) && !why_removed(site_.layout).empty())
         report_undone_removal(site_.layout, "this node");
     change_.end_shipping_barrier();
@@ -460,6 +462,8 @@ void Handover::await_successor() {
 }
 
 void Handover::on(failover::action::Drain&) {
+    // If the order's host has stopped, no Resume would let the writers go on.
+    if (elections_.host()->view().leader != failover::LeaderPhase::draining) return;
     const Status drained = change_.drain(elections_.host()->list().config.timing.drain,
                                          pending_ ? pending_->checked : boot_now());
     if (drained) return elections_.host()->post(failover::event::Drained{});

@@ -140,3 +140,40 @@ def a_node_whose_lease_ended_during_its_promotion_runs_no_on_promote(lab):
         eventually(is_open), lab.kill('a', 'w'), eventually(lambda: not is_open())
     logs('b', 'elected: this node'), lab.stop('b')
     assert not os.path.exists('promoted')
+
+
+def slow_down(path):
+    os.symlink(path, 'next'), os.rename('next', 'slow')
+
+
+def stays_unanswered(command):
+    assert concurrent.futures.wait([command], 1).not_done
+
+
+@case
+def a_promotion_that_has_failed_takes_no_effect_with_the_next_command(lab):
+    three_nodes(lab), lab.must('fence', A), become_equal('a', 'b', 'c'), lab.stop('b')
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        start(lab, 'b')
+    lab.must('verify', A), slow_down('-tanist/token*')
+    promote = beside(lab.tanist, 'promote', B, '--yes')
+    eventually(lambda: os.path.exists('slow.seen')), slow_down('-tanist/[at][uo]*'), logs(B + '-tanist/audit', 'in time')
+    plan = beside(lab.tanist, 'promote', B, '--dry-run')
+    stays_unanswered(plan), slow_down('audit.log'), stays_unanswered(plan), os.remove('slow'), plan.result(), await_orders(lab, B)
+    assert 'error' in promote.result() and lab.must('status', B)['role'] == 'replica'
+
+
+@case
+def a_switchover_that_has_failed_stops_no_writer_with_the_next_command(lab):
+    three_nodes(lab), lab.stop('b'), lab.stop('a'), start(lab, 'b')
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        start(lab, 'a')
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--dry-run')), slow_down('audit.log')
+    switchover = beside(lab.tanist, 'switchover', A)
+    eventually(lambda: os.path.exists('slow.seen'))
+    with lab.hanging_thread('a', 'vote'):
+        os.remove('slow'), logs(A + '-tanist/audit', 'in time')
+        plan = beside(lab.tanist, 'switchover', A, '--dry-run')
+        stays_unanswered(plan)
+    switchover.result(), plan.result(), await_orders(lab, A)
+    run(A, 'INSERT INTO t VALUES(1)'), shows(B, 0, 1)
