@@ -49,6 +49,12 @@ Status Handover::begin_recovery(PendingCommand& begun) {
     const char* what = word.log_counts ? ", its log counts as it is, up to "
                                        : ", it votes again; its log ends at ";
     TANIST_TRY(audit_begun(begun, what + to_string(end)));
+    // A vote without a log may be too little for an election, and so may this node's vote alone.
+    begun.result["next"] =
+        "if no primary is elected now, start the other voters, or " +
+        std::string(more_at.empty() ? ""
+                                    : "force the promotion of the node with the longest log; ") +
+        "see the way on in: tanist status " + site_.layout.argument();
     begun.give_up = boot_now() + kDonePatience;
     elections_.host()->post(failover::event::Recover{word});
     return ok_status();

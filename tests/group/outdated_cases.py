@@ -177,3 +177,11 @@ def a_switchover_that_has_failed_stops_no_writer_with_the_next_command(lab):
         stays_unanswered(plan)
     switchover.result(), plan.result(), await_orders(lab, A)
     run(A, 'INSERT INTO t VALUES(1)'), shows(B, 0, 1)
+
+
+@case
+def recover_names_the_next_step_if_its_vote_elects_nobody(lab):
+    elect(lab, 'abc', 'durable:1'), lab.streams('a', 2), lab.kill('c'), run(A, 'INSERT INTO t VALUES(1)'), shows(B, 1)
+    lab.kill('a'), os.remove('c/.group-tanist/ballot'), lab.start('c')
+    assert 'force the promotion' in lab.must('recover', 'c', '--accept-suspect', '--yes')['next']
+    lab.fail_over(), shows(C, 1)

@@ -69,16 +69,18 @@ void print_recovery_plan(const std::string&, const Json& plan) {
                      : " votes and is elected as if its log lacked nothing"));
     print_line("  its log ends at " + text(plan, "end") +
                "; later commits that it acknowledged are missing here");
-    if (!flag(plan, "log_counts")) {
+    if (!text(plan, "more_at").empty()) {
         print_line("  its log does not count: more of the history is at " + text(plan, "more_at"));
     }
     print_survey(plan);
 }
 
 void print_recovered(const std::string& target, const Json& result) {
-    print_line(target + (flag(result, "already")
-                             ? " counts already: it is not suspect, and knows its ballot"
-                             : " counts again"));
+    if (flag(result, "already"))
+        return print_line(target + " counts already: it is not suspect, and knows its ballot");
+    const bool is_behind = !text(at(result, "plan"), "more_at").empty();
+    print_line(target + (is_behind ? " votes again, but its log does not count" : " counts again"));
+    print_line("  " + text(result, "next"));
 }
 
 std::vector<std::string> reached_in(const Json& planned) {
