@@ -195,6 +195,7 @@ class CaptureLoop {
     bool left_in_use_ = false;  // a program has reopened that file, still unchanged
     FileStat changed_to_;       // a changed file, as last seen...
     Instant changed_at_;        // ...and when it last changed
+    Instant unsettled_since_;   // zero: the engine waits for no such file
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;

@@ -18,6 +18,7 @@ constexpr Nanos kRestAgainAfter = 1s;
 constexpr Nanos kMayComeBack = 300ms;
 // A file that is being copied into place changes all the time.
 constexpr Nanos kFileSettles = 200ms;
+constexpr Nanos kReportUnsettledAfter = 5s;
 constexpr Nanos kIndexPatience = 100ms;
 constexpr Nanos kReaderPatience = 2s;
 constexpr int kBusyTimeoutMs = 500;
@@ -61,6 +62,7 @@ void let_program_build_index(const std::string& db, const SharedLock& file) {
 // stop, and logs a gap if it differs.
 Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
+    unsettled_since_ = {};
     if (!options_.database_is_at_log_end && !is_in_use()) TANIST_TRY(refuse_foreign_writers(db));
     const Error replaced{Errc::busy, db + " was replaced just now"};
     if (file_use_.readers.load() != 0) return replaced;
@@ -394,6 +396,7 @@ bool CaptureLoop::is_wanted() {
     }
     if (!same_file_state(*found, left_stat_)) return has_settled(*found);
     changed_at_ = {};
+    if (std::exchange(unsettled_since_, {}).ns != 0) publish_problem("");
     return is_asked_for() || other_name_ == OtherName::writes || path_exists(db + "-wal");
 }
 
@@ -483,6 +486,12 @@ bool CaptureLoop::has_settled(const FileStat& found) {
     file_lock_.release();
     if (is_missing_or_empty(options_.layout.db)) return false;  // no database is begun yet
     const Instant now = boot_now();
+    if (unsettled_since_.ns == 0) unsettled_since_ = now;
+    if (now - unsettled_since_ >= kReportUnsettledAfter) {
+        publish_problem(options_.layout.db +
+                        " is written without a WAL, as by a copy or with nolock=1; its changes "
+                        "replicate when that program closes it");
+    }
     if (changed_at_.ns == 0 || !same_file_state(found, changed_to_)) {
         changed_to_ = found;
         changed_at_ = now;

@@ -141,3 +141,12 @@ def doctor_and_a_switchover_name_an_exclusive_lock_in_a_group(lab):
         assert 'exclusive lock on x.db' in str(lab.tanist('doctor', 'a'))
         assert 'x.db has an exclusive lock' in str(lab.tanist('switchover', 'a', '--to', 'b'))
     assert 'exclusive lock' not in str(lab.tanist('doctor', 'a'))
+
+
+@case
+def the_status_names_a_writer_without_locks_until_it_closes(lab):
+    create(A), set_up(lab), eventually(lambda: not os.path.exists(A + '-wal'))
+    db = sqlite3.connect(f'file:{A}?vfs=unix-none', uri=True)
+    db.executescript('PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=DELETE; INSERT INTO t VALUES(1)')
+    eventually(lambda: 'is written without a WAL' in lab.problems(A))
+    db.close(), shows(B, 1), eventually(lambda: 'without a WAL' not in lab.problems(A))
