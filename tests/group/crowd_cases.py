@@ -68,9 +68,11 @@ def a_deletion_waits_for_its_copy_behind_a_crowd(lab):
 
 @case
 def a_deletion_that_a_scan_finds_waits_for_its_copy_behind_a_crowd(lab):
-    narrow_group(lab), lab.stop('a'), [os.rename(path, 'a/t' + os.path.basename(path)) for path in crowd('new', 2000, 8000)]
-    shutil.copy('a/s.db', 'a/z.db'), os.remove('a/s.db'), lab.start('a'), become_equal('a', 'b')
-    assert 'found name=z.db' in open('a.log').read().split('removed name=s.db')[0]
+    names = [f'{number}x.db' for number in range(1000, 1400, 10)]  # the scan meets them at different times
+    [create('a/' + name) for name in names], narrow_group(lab), lab.stop('a'), arrive(crowd('new', 2000, 8000))
+    [(shutil.copy('a/' + name, 'a/z' + name), os.remove('a/' + name)) for name in names]
+    lab.start('a'), eventually(lambda: lab.databases('a')['removed'])
+    assert open('a.log').read().split('database removed')[0].count('found name=z') == len(names)
 
 
 def hang_at(name):
