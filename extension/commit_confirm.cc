@@ -30,6 +30,8 @@ std::optional<Lsn> CommitWait::lsn_of(const DatabaseFile& file, Unconfirmed& com
     // whether another WAL is a later one, because each wal-index counts anew.
     const bool has_caught_up = file.is_captured_through(commit.visible_at);
     const CapturedPoint now = control.captured();
+    // A replica shows the end of its log there, and that log may have been cut before this commit.
+    if (file.role() == Role::replica) return std::nullopt;
     const bool same_wal = commit.moment.frame != 0 &&  // all new WALs have zero salts
                           now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
     if (same_wal ? now.frame < commit.moment.frame : !has_caught_up) return std::nullopt;
