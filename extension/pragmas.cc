@@ -74,12 +74,13 @@ Error not_reachable(const DatabaseFile& file) {
 Result<std::string> captured_position(DatabaseFile& file) {
     const Instant asked = boot_now();
     for (Nanos pause = 100us;; pause = std::min<Nanos>(2 * pause, 50ms)) {
-        if (file.role() == Role::replica) return position_text(file);
         const bool is_fresh = has_looked_since(file, asked);
         // Beside a writer that never pauses, the header is always ahead of the captured point.
         const bool has_earlier_commits = file.is_captured_through(asked);
         const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
         const CapturedPoint point = file.control.captured();
+        // The role is read last, because a replica's point may be ahead of its database.
+        if (file.role() == Role::replica) return position_text(file);
         // A captured point that covers the header is valid even if the engine has died since.
         const auto header = file.gate.region() != nullptr
                                 ? read_wal_index_header(file.gate.region())
@@ -128,6 +129,7 @@ Result<std::string> position_text(DatabaseFile& file) {
     }
     if (!file.in_group()) return captured_position(file);
     file.ensure_engine();
+    const Epoch epoch{file.control->epoch.load()};
     PackQuestion question(
         file.layout, file.control, file.wake_pipe,
         {.name = file.name_in_group, .inode = file.id.inode, .is_for_position = true});
@@ -137,7 +139,8 @@ Result<std::string> position_text(DatabaseFile& file) {
         return Error{Errc::unreachable,
                      file.opened_as + " is not replicated now; see: tanist status"};
     if (!lsn) return not_reachable(file);
-    return to_string(Position{Epoch(file.control->epoch.load()), *lsn});
+    if (file.control->epoch.load() != epoch.value) return position_text(file);
+    return to_string(Position{epoch, *lsn});
 }
 
 Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {

@@ -39,3 +39,18 @@ def the_end_of_a_cut_log_confirms_no_slow_commit(lab):
     with slow_sync('/removed/*', lambda: lab.nodes['a'].send_signal(signal.SIGCONT)):
         os.remove('hang')
         assert writer.stdout.readline() == f'{UNCONFIRMED}\n'
+
+
+@case
+def an_lsn_of_an_earlier_epoch_ends_no_slow_wait(lab):
+    create(A), lab.cluster(), lab.kill('b'), lab.program(A, 'INSERT INTO ballast VALUES(1); PRAGMA tanist_position;' * 30)
+    lab.kill('a'), lab.start('b'), promote_by_force(lab, 'b'), insert(db := lab.connect(B), 1)
+    (position,), = db.execute('PRAGMA tanist_position').fetchall()
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        lab.kill('b'), lab.start('a'), (reader := program(lab, 'SELECT * FROM t', f"PRAGMA tanist_wait='{position}'"))
+    with lab.hanging_thread('a', 'pack'):
+        go_on(reader), eventually(lambda: 'futex' in open(f'/proc/{reader.pid}/wchan').read()), reader.send_signal(signal.SIGSTOP)
+    lab.program(A, 'PRAGMA tanist_position')  # the packer has answered both
+    with slow_sync('pages', lambda: lab.start('b')):
+        reader.send_signal(signal.SIGCONT)
+        assert reader.stdout.readline() == f'{sqlite3.SQLITE_ERROR}\n'
