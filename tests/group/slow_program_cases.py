@@ -54,3 +54,9 @@ def an_lsn_of_an_earlier_epoch_ends_no_slow_wait(lab):
     with slow_sync('pages', lambda: lab.start('b')):
         reader.send_signal(signal.SIGCONT)
         assert reader.stdout.readline() == f'{sqlite3.SQLITE_ERROR}\n'
+
+
+@case
+def a_backup_names_no_position_that_lacks_its_last_commit(lab):
+    create(A), set_up(lab), (position := lab.must('backup', A, 'first')['position']), lab.stop('a'), run(A, 'INSERT INTO t VALUES(1)')
+    assert position and not lab.must('backup', A, 'second')['position']

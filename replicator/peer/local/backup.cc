@@ -74,12 +74,15 @@ std::optional<Position> captured_position(const Layout& layout, const WalIndexHe
     if (!control) return {};
     const WalMoment commit{at.change, at.salt.salt1, at.salt.salt2, at.max_frame};
     const bool lives = engine_lives(layout.ship_lock());
-    for (const Instant give_up = boot_now() + (lives ? kPositionPatience : Nanos(0));;) {
+    const Instant asked = boot_now();
+    for (const Instant give_up = asked + (lives ? kPositionPatience : Nanos(0));;) {
         const uint32_t tick = (*control)->captured_tick.load();
+        // All new WALs have zero salts, so only a later look shows that capture means this one.
+        const bool is_known = at.salt != WalSalt{} || (*control)->caught_up_ns.load() > asked.ns;
         const CapturedPoint now = control->captured();
         const bool there = now.salt1 == commit.salt1 && now.salt2 == commit.salt2 &&
                            now.frame == commit.frame && now.position.lsn.value != 0;
-        if (there) return now.position;
+        if (there && is_known) return now.position;
         if (const std::optional<Lsn> lsn = control->find_commit_lsn(commit)) {
             return Position{now.position.epoch, *lsn};
         }
