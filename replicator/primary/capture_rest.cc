@@ -356,7 +356,13 @@ void CaptureLoop::stay_at_rest() {
 void CaptureLoop::attach_if_wanted() {
     maintain();
     if (control_->durable_lsn.load() < log_.end().position.lsn.value) begin_sync();
-    if (!is_wanted()) return;
+    const bool wanted = is_wanted();
+    if (unsettled_since_.ns != 0 &&
+        (changed_at_.ns == 0 || is_missing_or_empty(options_.layout.db))) {
+        unsettled_since_ = {};
+        publish_problem("");
+    }
+    if (!wanted) return;
     caught_up_.store(false);
     let_program_build_index(options_.layout.db, file_lock_);
     Status attached = refuse_another_name();
@@ -396,7 +402,6 @@ bool CaptureLoop::is_wanted() {
     }
     if (!same_file_state(*found, left_stat_)) return has_settled(*found);
     changed_at_ = {};
-    if (std::exchange(unsettled_since_, {}).ns != 0) publish_problem("");
     return is_asked_for() || other_name_ == OtherName::writes || path_exists(db + "-wal");
 }
 
