@@ -311,14 +311,14 @@ void DatabaseFile::follow_control() {
     elects = elects || (control && control->lease_deadline_ns.load() != 0);
     control = std::move(*present);
     wake_pipe = {};
+    in_place_at.reset();
     forget_absent_engine(*control, layout.ship_lock());
     prefer_rule_of_files(*this);
 }
 
 void DatabaseFile::open_control_to_read() {
-    const bool is_being_activated = is_main && writable;
     const int64_t now_ns = coarse_now_ns();
-    if (is_being_activated || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
+    if ((is_main && writable) || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
     control_checked_ns = now_ns;
     if (control && !control.was_removed()) return;
     const ActingAsOwner owner(layout.db);

@@ -101,7 +101,8 @@ Result<std::string> captured_position(DatabaseFile& file) {
 
 }  // namespace
 
-std::string role_text(const DatabaseFile& file) {
+std::string role_text(DatabaseFile& file) {
+    if (file.control) file.gate.follow_control_to_read(file);
     const bool has_lost_lease = file.role() == Role::primary && file.lease() == LeaseGate::closed;
     return to_string(has_lost_lease ? Role::fenced : file.role());
 }
@@ -112,6 +113,7 @@ std::string primary_text(const DatabaseFile& file) {
 }
 
 Result<std::string> position_text(DatabaseFile& file) {
+    if (file.control) file.gate.follow_control_to_read(file);
     const ActingAsOwner owner(file.layout.db);
     if (!file.control) {
         auto control = Control::open(file.layout.control(), false, file.active);

@@ -18,7 +18,7 @@ int run_pragma(DatabaseFile& file, char** words);
 // Position of this database's last commit, once it is captured (on a replica: applied).
 // unreachable: no engine captured it in time.
 Result<std::string> position_text(DatabaseFile& file);
-std::string role_text(const DatabaseFile& file);
+std::string role_text(DatabaseFile& file);
 // Endpoint of the primary, as this node last knew it; "" if unknown.
 std::string primary_text(const DatabaseFile& file);
 // Waits until the position `wanted` ("epoch:lsn") is readable here. Returns the position reached.

@@ -85,6 +85,11 @@ bool WalGate::reads_old_snapshot() const {
     return (shared_ & kReadSlots) != 0 && region0_ != nullptr && word(kChangeAt) != snapshot_;
 }
 
+void WalGate::follow_control_to_read(DatabaseFile& file) const {
+    if (!file.active) return file.open_control_to_read();
+    if (file.control && (shared_ | exclusive_) == 0) file.follow_control();
+}
+
 int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, int flags) {
     const uint32_t slots = mask_of(first, count);
     const bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
@@ -97,7 +102,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
             if (alone) wal_inode_ = inode_at(file.opened_as + "-wal");
             index_inode_ = shared_by_key<uint64_t>(region0_, inode_at(file.opened_as + "-shm"));
         }
-        if (!exclusive && !file.active) file.open_control_to_read();
+        if (!exclusive) follow_control_to_read(file);
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
             return SQLITE_READONLY_DBMOVED;

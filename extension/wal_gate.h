@@ -65,6 +65,9 @@ class WalGate {
     void check_next_read() { checks_read_ = true; }
     // True inside a read transaction that began before the last commit.
     bool reads_old_snapshot() const;
+    // If the node was set up anew, takes its new control block. A transaction that may write keeps
+    // the former one.
+    void follow_control_to_read(DatabaseFile& file) const;
     volatile void* region() const { return region0_; }
 
   private:
