@@ -143,6 +143,7 @@ Status ApplyLoop::may_replace_file() const {
 // commits, so the intent keeps their last point for TailCheck.
 Status ApplyLoop::begin_anew(const std::string& happened) {
     TANIST_TRY(may_replace_file());
+    shared_.control->applied_lsn.store(0);  // or tanist_wait would vouch for this file
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed

@@ -27,3 +27,20 @@ def a_reader_learns_that_its_schema_is_outdated_on_a_node_that_joins_anew(lab):
     create(A), set_up(lab), lab.kill('b'), (db := lab.connect(A)).execute('CREATE TABLE mine(v)')
     lab.kill('a'), start(lab, 'b'), promote_by_force(lab, B), run(B, 'CREATE TABLE other(v)'), join_anew(lab)
     eventually(lambda: failure(db, 'SELECT * FROM mine'))
+
+
+@case
+def a_position_covers_the_last_commit_throughout_a_switchover(lab):
+    create(A), set_up(lab), insert(db := lab.connect(A), 1), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--dry-run'))
+    lsn = lambda: int(ask(db, 'position').split(':')[1])
+    least, switchover = lsn(), beside(lab.must, 'switchover', A)
+    while not switchover.done():
+        assert lsn() >= least
+    switchover.result()
+
+
+@case
+def a_replica_without_its_database_vouches_for_no_position(lab):
+    create(A), shutil.copy(A, 'backup'), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1), lab.kill('a'), lab.stop('b')
+    [os.remove(path) for path in glob.glob(B + '-[ws]*') + [B]], start(lab, 'b'), shutil.copy('backup', B)
+    assert ask(lab.connect(B), 'position').endswith(':0')

@@ -485,6 +485,9 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     next.behind = false;
     TANIST_TRY(role_.write(next));
     static_cast<void>(remove_path(site_.layout.changed()));  // or a later gap removes it
+    // Programs read a replica's position at once, and it must cover their commits.
+    site_.control->applied_lsn.store(differs ? 0 : end.position.lsn.value);
+    site_.control->applied_epoch.store(end.position.epoch.value);
     role_.show(Role::replica);
     return role_.start_replica();
 }
