@@ -1,6 +1,7 @@
 #include "replicator/shm/control_block.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "replicator/os/death_notice.h"
@@ -142,7 +143,32 @@ LateFiles read_late(const ControlBlock& block, const File& file, size_t index) {
     return is_whole ? late : LateFiles();
 }
 
+// Each mark is a whole byte, so writers need no lock.
+std::array<uint64_t, 4> marks_of_wal(uint64_t generation) {
+    constexpr uint64_t kFilterBytes = 1u << 20;
+    std::array<uint64_t, 4> offsets;
+    for (uint64_t& offset : offsets) {
+        generation = hash64(std::bit_cast<std::array<uint8_t, sizeof generation>>(generation));
+        offset = late_names_at(kLateHere + 1) + generation % kFilterBytes;
+    }
+    return offsets;
+}
+
 }  // namespace
+
+Status Control::keep_displaced_wal(uint64_t generation) const {
+    constexpr uint8_t kMark[] = {1};
+    for (const uint64_t offset : marks_of_wal(generation))
+        TANIST_TRY(file_.write_at(offset, kMark));
+    return ok_status();
+}
+
+bool Control::may_be_displaced_wal(uint64_t generation) const {
+    return std::ranges::all_of(marks_of_wal(generation), [this](uint64_t offset) {
+        uint8_t mark[1] = {};
+        return !file_.read_at(offset, mark) || mark[0] != 0;
+    });
+}
 
 CapturedPoint Control::captured() const {
     CapturedPoint point;

@@ -181,10 +181,16 @@ class Control {
     // True if the file was deleted or replaced. Other processes may then have mapped another block.
     bool was_removed() const { return !file_.is_in_place(); }
 
+    // The entries that have left `failed_wals` (failed_wal_sync.h), as a Bloom filter in the file.
+    // With 10,000 of them, about two other WALs in a million pass for one. An unreadable filter
+    // has every WAL.
+    Status keep_displaced_wal(uint64_t generation) const;
+    bool may_be_displaced_wal(uint64_t generation) const;
+
   private:
     void unmap();
     ControlBlock* block_ = nullptr;
-    File file_;
+    mutable File file_;  // shared, like the block
     bool came_first_ = false;
 };
 

@@ -9,6 +9,7 @@
 
 #include "replicator/os/death_notice.h"
 #include "replicator/os/layout.h"
+#include "replicator/shm/failed_wal_sync.h"
 #include "tests/support/temp_dir.h"
 
 using namespace tanist;
@@ -288,4 +289,12 @@ TEST_CASE("control: the late databases of the last member hold up only themselve
     }
     engine.set_ack(last, {Lsn(9), Lsn(9), Lsn(2)});
     CHECK(client.acks("free.db").point[last].applied == Lsn(2));
+}
+
+TEST_CASE("control: a thousand failed WALs are all remembered, and blame no other") {
+    TempDir dir;
+    const Control one = made(dir.path("control"), true), other = made(dir.path("control"), true);
+    for (uint64_t wal = 1; wal <= 1000; ++wal) record_failed_sync(one, wal);
+    for (uint64_t wal = 1; wal <= 10000; ++wal)
+        REQUIRE(has_failed_sync(other, wal) == (wal <= 1000));
 }
