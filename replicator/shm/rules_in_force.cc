@@ -62,7 +62,8 @@ bool follows_voters(const Control& control, const CommitPolicy& policy) {
            replicas_needed(policy_of_node(control).rule, peers);
 }
 
-// A new rule takes the oldest entry. If two writers race, the loser reports again.
+// A new policy takes the oldest entry. Many timeouts of one rule must not displace another rule.
+// If two writers race, the loser reports again.
 void report_policy(const Control& control, const CommitPolicy& policy, Instant now) {
     const CommitPolicy own{.rule = failing_rule(control, policy), .timeout = policy.timeout};
     const CommitPolicy node = policy_of_node(control);
@@ -73,7 +74,10 @@ void report_policy(const Control& control, const CommitPolicy& policy, Instant n
     Reported* entry =
         std::ranges::find(entries, pack(own), [](auto& e) { return e.policy.load(); });
     if (entry == std::end(entries)) {
-        entry = std::ranges::min_element(entries, {}, [](auto& e) { return e.second.load(); });
+        entry = std::ranges::min_element(entries, {}, [&](const Reported& e) {
+            const bool is_other = unpack_commit_policy(e.policy).rule != own.rule;
+            return std::pair(is_other && is_in_force(e, now), e.second.load());
+        });
         entry->policy = pack(own);
     }
     if (const int64_t second = Nanos(now.ns) / 1s; entry->second != second) entry->second = second;

@@ -49,3 +49,10 @@ TEST_CASE_FIXTURE(TwoReplicas, "rules in force: an order waives only what cannot
     report_policy(control, {.rule = kOne}, now);
     CHECK(unmet_rule(control, now) == "durable:1");
 }
+
+TEST_CASE_FIXTURE(TwoReplicas, "rules in force: many timeouts of one rule displace no other") {
+    report_policy(control, {.rule = kTwo}, now);
+    for (int i = 1; i < 20; ++i)
+        report_policy(control, {.rule = kOne, .timeout = i * 1s}, now + 1s);
+    CHECK(needed_by_connections(control, now + 1s) == 2);
+}
