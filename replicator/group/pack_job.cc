@@ -5,6 +5,7 @@
 
 #include "replicator/group/file_copy.h"
 #include "replicator/os/random.h"
+#include "replicator/sync/cached_schema.h"
 
 namespace tanist {
 namespace {
@@ -113,6 +114,20 @@ Status PackJob::compare(Pack& pack, FileView& view) {
     return view.check();
 }
 
+// If no WAL names the changed pages, they may be of a restore that no event has reported. A replica
+// checks its readers' schemas only for another life.
+Status PackJob::compare_schemas(Pack& pack, FileView& view) {
+    if (is_new_ || is_other_ || changed_.empty() || suspects_.size() < view.pages())
+        return ok_status();
+    const auto before = [&](uint32_t pgno, MutableBytes out) {
+        return pack.read(file_, pgno, out);
+    };
+    const auto after = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
+    is_other_ = TANIST_TRY(
+        may_overlook_schema(file_.page_bytes, {file_.pages, before}, {view.pages(), after}));
+    return view.check();
+}
+
 void PackJob::keep(uint32_t pgno, ByteView base, const Bytes& image) {
     changed_.push_back(pgno);
     Bytes patch = patch_bytes_ < kStepBytes ? make_patch(file_, base, image) : Bytes();
@@ -154,6 +169,7 @@ Result<bool> PackJob::step(Pack& pack, FileView& view) {
         return false;
     }
     if (compared_ < suspects_.size()) return false;
+    TANIST_TRY(compare_schemas(pack, view));
     if (!changed_.empty() || file_.pages != view.pages() || is_damaged_)
         TANIST_TRY(publish(pack, view));
     return true;

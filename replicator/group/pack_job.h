@@ -60,6 +60,7 @@ class PackJob {
   private:
     Status compare(Pack& pack, FileView& view);
     void keep(uint32_t pgno, ByteView base, const Bytes& image);
+    Status compare_schemas(Pack& pack, FileView& view);
     Result<bool> tidy(Pack& pack);
     Status stage(Pack& pack);
     void record_place(const FilePlace& place);

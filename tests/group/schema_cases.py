@@ -69,3 +69,13 @@ def a_discarded_migration_lets_no_connection_write_another_table(lab, node):
     lab.must('switchover', node('b'), '--to', lab.endpoint('a'))
     assert failure(pool, 'DELETE FROM scratch') == MOVED
     pool.close(), become_equal('a', 'b')
+
+
+@case
+def a_restore_that_no_event_reports_outdates_the_schema_of_a_reader(lab):
+    for path, first, second in ('a/x.db', 't', 'u'), ('other', 'u', 't'):
+        run(path, f'PRAGMA journal_mode=wal; CREATE TABLE {first}(v); CREATE TABLE {second}(v); INSERT INTO t VALUES(1)')
+    lab.cluster(), (reader := lab.connect('b/x.db')).executescript('BEGIN; SELECT * FROM t')  # so the replica keeps its connection
+    run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2), lab.stop('a')
+    pathlib.Path('a/x.db').write_bytes(pathlib.Path('other').read_bytes()), lab.start('a'), shows('b/x.db', 1)
+    assert failure(reader.execute('COMMIT'), 'SELECT * FROM t') == MOVED
