@@ -338,12 +338,15 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
     return due;
 }
 
+// Each answer wakes all waiting writers, who then take the packer's processor. If only time bounded
+// their queue, hundreds of them would get a few answers for each such wake-up.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
     const Instant end = boot_now() + kQueueLongest;
+    int64_t owed = queue == Queue::awaited ? std::ssize(files) / 2 : 0;
     for (const auto& [since, name] : files) {
         if (queue == Queue::bulk && !long_steps_.batch_has_room(boot_now())) break;
         TANIST_TRY(advance_or_retry(*name));
-        if (boot_now() > end) break;
+        if (--owed <= 0 && boot_now() > end) break;
     }
     return ok_status();
 }
