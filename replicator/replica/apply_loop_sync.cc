@@ -213,6 +213,8 @@ void ApplyLoop::try_install() {
     end_.reset();
     retry_ = false;
     installed_ = *installed;
+    // The sync's log may have a held-back commit at the LSN that was settled in the earlier log.
+    shared_.committed_lsn.store(0);
     shared_.keep_from_lsn.store(installed->position.lsn.value);
     open_files();
     // The status reports a file that stays behind, and the unpacker goes on trying.

@@ -79,7 +79,7 @@ struct ReplicaShared {
     std::atomic<bool> had_all{false};  // net writes: see Replica::had_all
     std::atomic<uint64_t> durable_lsn{0};       // store writes; of the log
     std::atomic<uint64_t> sync_durable_lsn{0};  // store writes; of the sync's log
-    std::atomic<uint64_t> committed_lsn{0};     // net writes
+    std::atomic<uint64_t> committed_lsn{0};     // net writes; during a sync, only apply
     // net writes: when the net thread next polls to_net. Zero: a commit waits, so wake it at once.
     std::atomic<Instant> net_polls_at{};
     std::atomic<Instant> slow_sync_at{};     // store writes: the end of the last slow sync

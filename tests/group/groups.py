@@ -355,12 +355,15 @@ class Groups(Lab):
         yield
         holder.kill()
 
+    def thread(self, node, name):
+        task, = (one for one in pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir()
+                 if (one / 'comm').read_text() == f'tanist-{name}\n')
+        return task
+
     @contextlib.contextmanager
     def hanging_thread(self, node, name):
         """One thread of the daemon stands still, as in a system call that does not return."""
-        task, = (one for one in pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir()
-                 if (one / 'comm').read_text() == f'tanist-{name}\n')
-        thread = int(task.name)
+        thread = int(self.thread(node, name).name)
         if LIBC.ptrace(PTRACE_SEIZE, thread, None, None) != 0:
             raise Skipped('it must trace a thread')
         LIBC.ptrace(PTRACE_INTERRUPT, thread, None, None), os.waitpid(thread, 0)

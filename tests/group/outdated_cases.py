@@ -129,6 +129,24 @@ def a_sync_takes_no_pages_that_an_earlier_sync_asked_for(lab):
     assert digest(B) == digest(A)
 
 
+def replica_reports(lab, primary, **wanted):
+    eventually(lambda: any(wanted.items() <= one.items() for one in lab.must('status', primary)['replicas']))
+
+
+@case
+def a_sync_to_another_history_shows_no_held_back_commit_at_the_former_end(lab):
+    three_nodes(lab), lab.kill('c'), run(A, 'INSERT INTO t VALUES(1);' * 2), shows(B, 0, 1, 1), (end := lab.must('status', B)['durable'])
+    lab.tanist('resync', A, 'b')  # its log then has no common record, and is not cut
+    lab.kill('a'), lab.stop('b'), start(lab, 'c'), promote_by_force(lab, C)
+    beside(lab.program, C, f"PRAGMA tanist_ack='durable:2'; PRAGMA tanist_ack_timeout='{PATIENCE}s'; INSERT INTO t VALUES(2)")
+    eventually(lambda: lab.must('status', C)['log']['durable'] == end)
+    with lab.failing_disk(SYNCS_HANG='slow'), slow_sync('/removed/*', lambda: start(lab, 'b')):
+        replica_reports(lab, C, received=end), (store := lab.thread('b', 'store'))
+        lab.nodes['b'].terminate(), eventually(lambda: not store.exists())
+    lab.nodes['b'].wait()
+    assert values(B) == [0]
+
+
 @case
 def a_node_whose_lease_ended_during_its_promotion_runs_no_on_promote(lab):
     elect(lab, 'abw', 'durable:1'), lab.stop('b')
