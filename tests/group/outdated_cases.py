@@ -148,6 +148,21 @@ def a_sync_to_another_history_shows_no_held_back_commit_at_the_former_end(lab):
 
 
 @case
+def a_sync_keeps_a_confirmed_commit_that_its_writer_has_not_shown_yet(lab):
+    create(A)
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        set_up(lab), insert(db := lab.waiting(A), 0), db.executescript('BEGIN; SELECT * FROM t'), lab.must('verify', A)
+    os.symlink('a/x.db-wal', 'writer'), os.symlink('/base/moving', 'stop')
+    with lab.failing_disk(SYNCS_HANG='writer'):
+        commit = beside(lab.program, A, f"""PRAGMA synchronous=FULL; PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='{PATIENCE}s';
+            BEGIN; INSERT INTO t VALUES(1); INSERT INTO ballast VALUES(randomblob(60000000)); COMMIT""")
+        eventually(lambda: os.path.exists('writer.seen'))
+    beside(lab.tanist, 'resync', A, 'b'), eventually(lambda: os.path.exists('stop.seen')), os.remove('writer'), commit.result()
+    lab.kill('a', 'b'), start(lab, 'b'), promote_by_force(lab, B)
+    assert values(B) == [0, 1]
+
+
+@case
 def a_node_whose_lease_ended_during_its_promotion_runs_no_on_promote(lab):
     elect(lab, 'abw', 'durable:1'), lab.stop('b')
     with lab.failing_disk(SYNCS_HANG='slow'):

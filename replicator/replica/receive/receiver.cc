@@ -375,6 +375,7 @@ void Receiver::State::on(const ev::Durable& event) {
     if (!event.of_sync) durable = std::max(durable, event.lsn);
     if (event.of_sync && sync_has_log()) sync_durable = std::max(sync_durable, event.lsn);
     if (open()) ack();
+    complete_sync();
 }
 
 void Receiver::State::on(const ev::Applied& event) {

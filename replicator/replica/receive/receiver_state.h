@@ -41,6 +41,7 @@ struct Receiver::State {
     SyncBegin sync_begin;
     SyncEnd sync_end;
     Lsn sync_durable;        // of the sync's log
+    Lsn sync_must_keep;      // the last LSN that both the earlier log and the primary's log have
     uint64_t sync_logs = 0;  // number of the newest one begun
     LogPoint installed;
     // Asks that are not completely answered, and how many more pages each may bring.

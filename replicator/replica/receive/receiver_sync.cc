@@ -137,12 +137,16 @@ void Receiver::State::sync_message(const ev::Received& event) {
         if (sync != SyncStep::ending) return;
         sync = SyncStep::filling;
         sync_end = *end;
+        sync_must_keep = std::min(held.position.lsn, event.envelope.lsn);
         complete_sync();
     }
 }
 
 void Receiver::State::complete_sync() {
     if (sync != SyncStep::filling || received.position.lsn < sync_end.end.lsn) return;
+    // The install discards the earlier log. Its last record may be a commit that this node has
+    // confirmed. If the writer has not made it visible yet, it lies after the sync's end.
+    if (sync_durable < sync_must_keep) return;
     sync = SyncStep::installing;
     emit(act::SyncComplete{sync_end});
 }
