@@ -300,7 +300,7 @@ void DatabaseFile::follow_control() {
     const int64_t now_ns = coarse_now_ns();
     if (now_ns - control_checked_ns < kEngineCheckEveryNs) return;
     control_checked_ns = now_ns;
-    if (control && !control.was_removed()) return;
+    if (gate.keeps_control(*this)) return;
     const ActingAsOwner owner(layout.db);
     // A new block has neither role nor lease until an engine has started on it.
     const Result<NodeFile> node = read_node_file(layout.node());
@@ -320,7 +320,7 @@ void DatabaseFile::open_control_to_read() {
     const int64_t now_ns = coarse_now_ns();
     if ((is_main && writable) || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
     control_checked_ns = now_ns;
-    if (control && !control.was_removed()) return;
+    if (gate.keeps_control(*this)) return;
     const ActingAsOwner owner(layout.db);
     if (auto found = Control::open(layout.control(), false, false)) control = std::move(*found);
 }

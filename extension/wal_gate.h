@@ -68,6 +68,9 @@ class WalGate {
     // If the node was set up anew, takes its new control block. A transaction that may write keeps
     // the former one.
     void follow_control_to_read(DatabaseFile& file) const;
+    // False: the connection has no control block, or may leave a removed one. If that block refuses
+    // the connection, it stays, because no other block knows the reason.
+    bool keeps_control(DatabaseFile& file);
     volatile void* region() const { return region0_; }
 
   private:

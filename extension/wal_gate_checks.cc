@@ -77,6 +77,11 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
     return true;
 }
 
+bool WalGate::keeps_control(DatabaseFile& file) {
+    return file.control &&
+           (!file.control.was_removed() || file.has_lost_name() || has_outdated_schema(file));
+}
+
 // SQLite deletes the WAL of an empty file at the next open, so no commit may go there. The answer
 // lasts, because another connection may begin a new database in the file.
 bool WalGate::was_emptied(DatabaseFile& file, sqlite3_file* real) {

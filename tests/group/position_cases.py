@@ -44,3 +44,11 @@ def a_replica_without_its_database_vouches_for_no_position(lab):
     create(A), shutil.copy(A, 'backup'), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1), lab.kill('a'), lab.stop('b')
     [os.remove(path) for path in glob.glob(B + '-[ws]*') + [B]], start(lab, 'b'), shutil.copy('backup', B)
     assert ask(lab.connect(B), 'position').endswith(':0')
+
+
+@case
+def an_outdated_schema_stays_refused_on_a_node_that_joins_anew(lab):
+    create(A), set_up(lab), lab.kill('b'), (db := lab.connect(A)).execute('CREATE TABLE mine(v)')
+    lab.kill('a'), start(lab, 'b'), promote_by_force(lab, B), run(B, 'CREATE TABLE other(v)')
+    start(lab, 'a'), become_equal('b', 'a'), lab.stop('a'), join_anew(lab)
+    assert failure(db, 'SELECT * FROM mine') == sqlite3.SQLITE_READONLY_DBMOVED
