@@ -85,6 +85,8 @@ Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_no
         known.tag = tag_of_earlier_boot(known.tag);
         known.place.stamp_counts = false;
     }
+    for (const auto& [name, known] : files_)
+        by_identity_.emplace(known.place.stamp.identity(), name);
 }
 
 KnownFile Ledger::get(const std::string& name) const {
@@ -94,11 +96,24 @@ KnownFile Ledger::get(const std::string& name) const {
 
 void Ledger::set(const std::string& name, const KnownFile& known) {
     KnownFile& entry = files_[name];
+    const int64_t identity = known.place.stamp.identity();
+    if (entry.tag == 0 || known.tag == 0 || entry.place.stamp.identity() != identity) {
+        by_identity_.erase({entry.place.stamp.identity(), name});
+        if (known.tag != 0) by_identity_.emplace(identity, name);
+    }
     files_changed_ |= entry.tag != known.tag || entry.place.stamp != known.place.stamp ||
                       entry.place.stamp_counts != known.place.stamp_counts ||
                       entry.marked != known.marked;
     entry = known;
     if (known.tag == 0) files_.erase(name);
+}
+
+std::vector<std::string> Ledger::names_of(int64_t identity) const {
+    std::vector<std::string> names;
+    for (auto next = by_identity_.lower_bound({identity, ""});
+         next != by_identity_.end() && next->first == identity; ++next)
+        names.push_back(next->second);
+    return names;
 }
 
 void Ledger::distrust(const std::string& name) {
@@ -114,9 +129,8 @@ Status Ledger::refuse_if_served(const std::string& name) const {
     if (std::filesystem::hard_link_count(path, absent) == 1) return ok_status();
     const Result<FileStamp> stamp = stamp_of(path);
     if (!stamp || stamp->identity() == get(name).place.stamp.identity()) return ok_status();
-    for (const auto& [other, known] : files_) {
-        if (known.place.stamp.identity() == stamp->identity() &&
-            std::filesystem::equivalent(path, layout_.path_of(other), absent))
+    for (const std::string& other : names_of(stamp->identity())) {
+        if (std::filesystem::equivalent(path, layout_.path_of(other), absent))
             return invalid(path + " is a second name of " + other + "; replace it with a copy");
     }
     return ok_status();

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <unordered_map>
 
 #include "replicator/group/file_view.h"
@@ -47,6 +48,7 @@ class Ledger {
     void distrust(const std::string& name);  // as after a boot: every page is compared
     // invalid: the file has a node of its own, or is a hard link to a database of the group.
     Status refuse_if_served(const std::string& name) const;
+    std::vector<std::string> names_of(int64_t identity) const;  // see FileStamp::identity()
     size_t size() const { return files_.size(); }
     const std::unordered_map<std::string, KnownFile>& files() const { return files_; }
     // `name` begins with a dot if the problem is not that of one database.
@@ -65,6 +67,7 @@ class Ledger {
     Layout layout_;
     Status loaded_ = ok_status();
     std::unordered_map<std::string, KnownFile> files_;
+    std::set<std::pair<int64_t, std::string>> by_identity_;  // one entry for each of `files_`
     std::map<std::string, std::string> problems_;
     bool files_changed_ = false;
     std::string logged_;  // the last problem that was logged

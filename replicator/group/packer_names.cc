@@ -273,9 +273,8 @@ Status Packer::find_renames() {
     std::set<int64_t> identities;
     for (const auto& [name, stamp] : strangers) identities.insert(stamp.identity());
     auto owners = TANIST_TRY(pack_->names_of(identities));
-    for (const auto& [name, known] : ledger_.files()) {
-        const int64_t identity = known.place.stamp.identity();
-        if (identities.contains(identity)) owners.emplace(identity, name);
+    for (const int64_t identity : identities) {
+        for (const std::string& name : ledger_.names_of(identity)) owners.emplace(identity, name);
     }
     std::map<std::string, std::tuple<std::string, int64_t, KnownFile>> renames;
     for (const auto& [name, stamp] : strangers) {
