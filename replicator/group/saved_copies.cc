@@ -36,6 +36,15 @@ std::string undated_name(const std::string& name) {
     return "." + std::to_string(directory_part(name).size()) + "-" + flat_name(name);
 }
 
+bool takes_more_than_is_free(const Layout& layout, const std::vector<std::string>& removed) {
+    uint64_t bytes = 0;
+    for (const std::string& file : removed) {
+        if (const auto stamp = stamp_of(layout.removed() + "/" + file)) bytes += stamp->bytes;
+    }
+    const Result<uint64_t> free = free_bytes(layout.directory);
+    return free && *free < bytes;
+}
+
 }  // namespace
 
 std::string unfinished_path(const std::string& path) {
@@ -74,14 +83,13 @@ bool is_copy_of(const std::string& path, const std::string& name) {
 Status delete_removed(const Layout& layout, Nanos keep) {
     const Result<std::vector<std::string>> files = list_directory(layout.removed());
     std::map<std::string, NameSet> copies;
-    uint64_t bytes = 0;
     for (const std::string& file : files ? *files : std::vector<std::string>()) {
-        if (const auto stamp = stamp_of(layout.removed() + "/" + file)) bytes += stamp->bytes;
         if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
             copies[file.substr(file.find_first_of(".-") + 1)].insert(file);
     }
-    const Result<uint64_t> free = free_bytes(layout.directory);
-    const bool has_room = !free || *free >= bytes;
+    const bool has_spare =
+        std::ranges::any_of(copies, [](auto& one) { return one.second.size() > 2; });
+    const bool has_room = !has_spare || !takes_more_than_is_free(layout, *files);
     Status outcome = ok_status();
     for (const auto& [name, dated] : copies) {
         bool has_oldest = false;
