@@ -81,9 +81,10 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
 Nanos Unpacker::until_due() const {
     const Instant now = boot_now();
     Instant due = open_.empty() ? now + 1s : close_due_;
+    // A deletion is long work that takes about a millisecond.
+    const Instant poll = now + std::min(kLongWorkPoll, now - long_work_began_ + 500us);
     for (const auto& [name, behind] : behind_)
-        due =
-            std::min(due, behind.is_long ? std::max(behind.due, now + kLongWorkPoll) : behind.due);
+        due = std::min(due, behind.is_long ? std::max(behind.due, poll) : behind.due);
     if (!backlog_.empty() || !next_backlog_.empty() || !uncompared_.empty()) due = now;
     return pack_ ? due - now : 1s;
 }
@@ -243,27 +244,37 @@ Status Unpacker::update_files(uint64_t bytes_max) {
     return ok_status();
 }
 
+// In the order of their turns. Only a few files can get a thread, so the other long ones stay out.
+std::vector<std::string> Unpacker::find_due(bool gives_way, bool does_all) const {
+    const Instant now = boot_now();
+    using Entry = const decltype(behind_)::value_type*;
+    std::vector<Entry> due, for_threads;
+    for (const auto& entry : behind_) {
+        const auto& [name, behind] = entry;
+        if (behind.due <= now && behind.gives_way() == gives_way && !long_work_.contains(name))
+            (behind.is_long && !does_all ? for_threads : due).push_back(&entry);
+    }
+    std::vector<std::string> names;
+    // A large commit must not wait for a thread behind thousands of deletions.
+    bool commit_has_thread = std::ranges::any_of(
+        long_work_, [this](const auto& one) { return behind_.at(one.first).has_commits; });
+    while (!for_threads.empty() && long_work_.size() + names.size() < kLongWorkMax) {
+        const auto next = std::ranges::min_element(for_threads, {}, [&](Entry one) {
+            return std::pair(commit_has_thread || !one->second.has_commits, one->second.due);
+        });
+        commit_has_thread |= (*next)->second.has_commits;
+        names.push_back((*next)->first);
+        for_threads.erase(next);
+    }
+    std::ranges::sort(due, {}, [](Entry one) { return one->second.due; });
+    for (const Entry one : due) names.push_back(one->first);
+    return names;
+}
+
 Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_most) {
     const bool does_all = bytes_max == UINT64_MAX;
     const Instant now = boot_now();
-    std::vector<std::pair<Instant, const std::string*>> due;
-    for (const auto& [name, behind] : behind_) {
-        if (behind.due <= now && behind.gives_way() == gives_way)
-            due.emplace_back(behind.due, &name);
-    }
-    std::ranges::sort(due);
-    // A large commit must not wait for a thread behind thousands of deletions.
-    const auto has_commits = [this](const std::string& name) {
-        return behind_.at(name).has_commits;
-    };
-    if (gives_way &&
-        std::ranges::none_of(long_work_, [&](auto& one) { return has_commits(one.first); })) {
-        const auto commit =
-            std::ranges::find_if(due, [&](auto& one) { return has_commits(*one.second); });
-        if (commit != due.end()) std::rotate(due.begin(), commit, commit + 1);
-    }
-    for (const auto& [since, key] : due) {
-        const std::string name = *key;  // updated() may erase the key
+    for (const std::string& name : find_due(gives_way, does_all)) {
         Behind& behind = behind_.at(name);
         // Without a free thread the file's commits go on, and its WAL grows.
         if (!behind.is_long && long_work_.size() < kLongWorkMax)
@@ -276,7 +287,7 @@ Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_mo
             FileCopy& copy = copy_of(name);
             if (open_.size() > open_most) copy.avoid_connection();
             updated(name, copy.update(*pack_, bytes_max));
-        } else if (long_work_.size() < kLongWorkMax && !long_work_.contains(name)) {
+        } else {
             begin_long_work(name);
         }
         TANIST_TRY(reopen_failed_pack());
@@ -418,6 +429,7 @@ void Unpacker::begin_long_work(const std::string& name) {
         });
     if (!outcome.valid()) return updated(name, needs_thread(name));
     long_work_[name] = {seen_, std::move(outcome)};
+    long_work_began_ = boot_now();
 }
 
 void Unpacker::end_long_work(Wait wait) {

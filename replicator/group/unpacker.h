@@ -55,6 +55,7 @@ class Unpacker {
     void round(Lsn applied, uint64_t bytes_max);
     Status unpack(Lsn applied, uint64_t bytes_max);
     Status update_files(uint64_t bytes_max);
+    std::vector<std::string> find_due(bool gives_way, bool does_all) const;
     Status update_queue(bool gives_way, uint64_t bytes_max, size_t open_most);
     Status check_backlog(uint64_t bytes_max);
     Status compare_step();
@@ -104,6 +105,7 @@ class Unpacker {
     Nanos for_readers_{0};
     Instant scan_due_;
     Instant close_due_;
+    Instant long_work_began_;                    // the newest
     std::map<std::string, LongWork> long_work_;  // each one's FileCopy belongs to its thread
 };
 
