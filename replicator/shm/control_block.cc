@@ -158,8 +158,10 @@ std::array<uint64_t, 4> marks_of_wal(uint64_t generation) {
 
 Status Control::keep_displaced_wal(uint64_t generation) const {
     constexpr uint8_t kMark[] = {1};
-    for (const uint64_t offset : marks_of_wal(generation))
+    for (const uint64_t offset : marks_of_wal(generation)) {
+        TANIST_TRY(check_size_limit(offset + sizeof kMark));
         TANIST_TRY(file_.write_at(offset, kMark));
+    }
     return ok_status();
 }
 

@@ -189,6 +189,7 @@ class Control {
 
   private:
     void unmap();
+    Status check_size_limit(uint64_t bytes) const;
     ControlBlock* block_ = nullptr;
     mutable File file_;  // shared, like the block
     bool came_first_ = false;

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -129,6 +130,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
         if (!make) return Error{Errc::not_found, path + " has not been made yet"};
         // Reserve blocks before mapping: on a full disk a store into a hole would kill the
         // application.
+        TANIST_TRY(control.check_size_limit(kControlBytes));
         overwrite_in_place(control.file_);
         TANIST_TRY(control.file_.allocate(kControlBytes));
     }
@@ -185,6 +187,14 @@ Control::~Control() { unmap(); }
 void Control::unmap() {
     if (block_ != nullptr) ::munmap(block_, kControlBytes);
     block_ = nullptr;
+}
+
+// Beyond the limit, the kernel would end the application with SIGXFSZ.
+Status Control::check_size_limit(uint64_t bytes) const {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_FSIZE, &limit) != 0 || bytes <= limit.rlim_cur) return ok_status();
+    return Error{Errc::no_space,
+                 file_.path() + " exceeds the limit of file sizes; raise ulimit -f"};
 }
 
 // A failure only takes the check from other processes.

@@ -1,6 +1,7 @@
 #include "replicator/shm/control_block.h"
 
 #include <doctest/doctest.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -297,4 +298,17 @@ TEST_CASE("control: a thousand failed WALs are all remembered, and blame no othe
     for (uint64_t wal = 1; wal <= 1000; ++wal) record_failed_sync(one, wal);
     for (uint64_t wal = 1; wal <= 10000; ++wal)
         REQUIRE(has_failed_sync(other, wal) == (wal <= 1000));
+}
+
+TEST_CASE("control: a low limit of file sizes causes errors, and no signal") {
+    TempDir dir;
+    const Control control = made(dir.path("control"), true);
+    const pid_t child = ::fork();
+    if (const rlimit limit{40'000, 40'000}; child == 0) {
+        ::signal(SIGXFSZ, SIG_DFL), ::setrlimit(RLIMIT_FSIZE, &limit);
+        ::_exit(control.keep_displaced_wal(1) || Control::open(dir.path("new"), true, true));
+    }
+    int status = -1;
+    ::waitpid(child, &status, 0);
+    CHECK(status == 0);
 }
