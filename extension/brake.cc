@@ -5,6 +5,7 @@
 #include "extension/database_file.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/poll_budget.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -73,7 +74,8 @@ int brake(DatabaseFile& file) {
         }
         if (left.count() <= 0) break;
         file.control.wake_engine(true);
-        file.control.wait_acks(tick, std::min(left, kSlowest), false);
+        sleep_until_poll(file.control, kSlowest, left,
+                         [&](Nanos pause) { file.control.wait_acks(tick, pause, false); });
     }
     file.ensure_engine();
     if (pack(bound) != file.control->max_lag.load())

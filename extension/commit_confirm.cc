@@ -57,7 +57,8 @@ bool CommitWait::follow_epoch(const DatabaseFile& file, Unconfirmed& commit) {
 auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> std::optional<End> {
     const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
-    const AckPoints points = control.acks(file.name_in_group);
+    const AckPoints points =
+        rule.level == AckLevel::applied ? control.acks(file.name_in_group) : control.acks();
     if (satisfied(raised_for_voters(control, rule), points.all(), replicas, lsn))
         return End::confirmed;
     // The number of confirmations that a majority of the voters has stored lets a commit pass.
@@ -160,8 +161,13 @@ bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shi
         if (end || (degrades && file.role_allows_write())) break;
         if (degrades || left.count() <= 0) return false;
         if (commit.lsn.value != 0 || control.batch_is_complete()) shipped();
+        if (commit.lsn.value == 0 && commit.question) {
+            commit.question->wait(control, tick, left);
+            after_sleep(file);
+            continue;
+        }
         // An engine that finds nothing new in an empty WAL wakes nobody.
-        const bool polls = commit.lsn.value == 0 && commit.moment.frame == 0 && !commit.question;
+        const bool polls = commit.lsn.value == 0 && commit.moment.frame == 0;
         const Nanos pause = polls ? (boot_now() - commit.visible_at) / 2 : left;
         await_acks(file, tick, std::min(left, pause), policy_.rule.level == AckLevel::durable);
     }

@@ -13,6 +13,7 @@
 #include "replicator/os/file.h"
 #include "replicator/shm/bypass.h"
 #include "replicator/shm/failed_wal_sync.h"
+#include "replicator/shm/poll_budget.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/shm/waited.h"
@@ -94,8 +95,15 @@ int CommitWait::sync_real(sqlite3_file* real) {
 }
 
 void CommitWait::await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
-    file.control.wait_acks(seen_tick, std::min(left, kEnginePoll), for_durable);
-    file.engine_after_commit(true);
+    sleep_until_poll(file.control, kEnginePoll, left,
+                     [&](Nanos pause) { file.control.wait_acks(seen_tick, pause, for_durable); });
+    after_sleep(file);
+}
+
+// A group may have thousands of waiting commits, so they believe the sign of a running engine.
+void CommitWait::after_sleep(DatabaseFile& file) {
+    if (!file.in_group() || engine_sign(*file.control) != EngineSign::at_work)
+        file.engine_after_commit(true);
     report_policy(file.control, file.settings.commit, boot_now());
 }
 

@@ -132,6 +132,7 @@ class CommitWait {
 
     static int sync_real(sqlite3_file* real);
     static void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable);
+    static void after_sleep(DatabaseFile& file);
     static std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended,
                                 bool timed_out = true);
     int may_wait(DatabaseFile& file);

@@ -8,6 +8,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/poll_budget.h"
 #include "replicator/sqlite/wal_index.h"
 #include "replicator/status/status.h"
 
@@ -71,6 +72,11 @@ Error not_reachable(const DatabaseFile& file) {
                                         file.layout.argument() + "`"};
 }
 
+void await_captured(const Control& control, uint32_t seen_tick, Nanos poll_every, Nanos left) {
+    sleep_until_poll(control, poll_every, left,
+                     [&](Nanos pause) { control.wait_captured(seen_tick, pause); });
+}
+
 Result<std::string> captured_position(DatabaseFile& file) {
     const Instant asked = boot_now();
     for (Nanos pause = 100us;; pause = std::min<Nanos>(2 * pause, 50ms)) {
@@ -95,7 +101,7 @@ Result<std::string> captured_position(DatabaseFile& file) {
         file.ensure_engine();
         file.control.wake_engine(true);
         // The header may have been torn, and an engine that finds nothing new wakes nobody.
-        file.control.wait_captured(tick, std::min(left, pause));
+        await_captured(file.control, tick, pause, left);
     }
 }
 
@@ -170,7 +176,7 @@ Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted)
                                                 duration_text(file.settings.commit.timeout) +
                                                 "; this database is at " + *reached};
         }
-        file.control.wait_captured(tick, std::min<Nanos>(left, std::chrono::milliseconds(20)));
+        await_captured(file.control, tick, 20ms, left);
     }
 }
 

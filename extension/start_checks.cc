@@ -10,6 +10,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/poll_budget.h"
 
 namespace tanist {
 namespace {
@@ -83,7 +84,7 @@ void let_engine_ask_members(DatabaseFile& file) {
         // An older block may still show the problem of an earlier engine, or of the original.
         const bool has_failed = role == Role::unknown && !file.control.problem().empty();
         if (has_failed || !file.ensure_engine()) break;
-        pause_for(1ms);
+        sleep_until_poll(file.control, 1ms, kComparePoll, pause_for);
     }
     read_role_again(file);
 }

@@ -11,6 +11,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/this_process/shared_by_key.h"
+#include "replicator/shm/poll_budget.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/wal_index.h"
@@ -280,7 +281,7 @@ int WalGate::ask_lease(DatabaseFile& file) const {
         pause = std::min(pause, Nanos(kLeasePollNs));
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return SQLITE_BUSY;
-        pause_for(std::min(left, pause));
+        file.control ? sleep_until_poll(file.control, pause, left, pause_for) : pause_for(left);
         if (!file.role_allows_write()) return kReadOnlyHere;
         lease = file.lease();
     }

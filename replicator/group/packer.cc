@@ -338,11 +338,12 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
     return due;
 }
 
-// Each answer wakes all waiting writers, who then take the packer's processor. If only time bounded
-// their queue, hundreds of them would get a few answers for each such wake-up.
+// Hundreds of writers leave the packer little of its time. If only time bounded their queue, each
+// sync of the pack would answer few of them. Too many answers at once would overwrite each other.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
     const Instant end = boot_now() + kQueueLongest;
-    int64_t owed = queue == Queue::awaited ? std::ssize(files) / 2 : 0;
+    int64_t owed =
+        queue == Queue::awaited ? std::min<size_t>(files.size(), ControlGroup::kAnswers) / 2 : 0;
     for (const auto& [since, name] : files) {
         if (queue == Queue::bulk && !long_steps_.batch_has_room(boot_now())) break;
         TANIST_TRY(advance_or_retry(*name));

@@ -55,6 +55,11 @@ void futex_wait(const std::atomic<uint32_t>* word, uint32_t expected, Nanos time
 void futex_wake_one(const std::atomic<uint32_t>* word);
 // Returns the number of threads woken.
 int futex_wake_all(const std::atomic<uint32_t>* word);
+// These wake only the threads whose `bits` overlap. The functions above stand for all bits.
+// Requires: bits != 0.
+void futex_wait_bits(const std::atomic<uint32_t>* word, uint32_t expected, Nanos timeout,
+                     uint32_t bits);
+void futex_wake_bits(const std::atomic<uint32_t>* word, uint32_t bits);
 
 // Sleeps for at most `time`. Use it only to poll something that cannot wake its reader.
 void pause_for(Nanos time);

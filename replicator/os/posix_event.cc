@@ -93,6 +93,22 @@ void futex_wait(const std::atomic<uint32_t>* word, uint32_t expected, Nanos time
     ::syscall(SYS_futex, word, FUTEX_WAIT, expected, &limit, nullptr, 0);
 }
 
+// This operation takes a point in time. A preloaded library may shift the C library's clock.
+void futex_wait_bits(const std::atomic<uint32_t>* word, uint32_t expected, Nanos timeout,
+                     uint32_t bits) {
+    if (timeout.count() <= 0) return;
+    timespec now{};
+    if (::syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &now) != 0)
+        return futex_wait(word, expected, timeout);
+    const timespec end =
+        as_timespec(std::chrono::seconds(now.tv_sec) + Nanos(now.tv_nsec) + timeout);
+    ::syscall(SYS_futex, word, FUTEX_WAIT_BITSET, expected, &end, nullptr, bits);
+}
+
+void futex_wake_bits(const std::atomic<uint32_t>* word, uint32_t bits) {
+    ::syscall(SYS_futex, word, FUTEX_WAKE_BITSET, INT_MAX, nullptr, nullptr, bits);
+}
+
 void futex_wake_one(const std::atomic<uint32_t>* word) {
     ::syscall(SYS_futex, word, FUTEX_WAKE, 1, nullptr, nullptr, 0);
 }

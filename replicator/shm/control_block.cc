@@ -233,7 +233,7 @@ void Control::wait_captured(uint32_t seen_tick, Nanos timeout) const {
 void Control::bump_acks(bool durable) const {
     block_->ack_tick.fetch_add(1, std::memory_order_seq_cst);
     const auto& waiters = durable ? block_->ack_waiters : block_->eager_waiters;
-    if (waiters.load(std::memory_order_seq_cst) != 0) futex_wake_all(&block_->ack_tick);
+    if (waiters.load(std::memory_order_seq_cst) != 0) futex_wake_bits(&block_->ack_tick, kAckBit);
 }
 
 // A held-back commit that no replica has yet would only sleep again, and the replica's answer wakes

@@ -150,6 +150,9 @@ struct ControlUncaptured {
     std::atomic<uint64_t> bytes;
 };
 
+// Acknowledgements wake ack_tick with this futex bit. The packer's answers use the others.
+constexpr uint32_t kAckBit = 1u << 31;
+
 constexpr uint64_t kNoDatabase = ~uint64_t{0};
 
 // A lease deadline that has passed. 0 would mean that leases are off.
@@ -456,6 +459,7 @@ struct ControlBlock {
     std::atomic<uint32_t> file_system_failed;
     // Of a fenced node whose daemon runs. 1: programs without the extension can still write.
     std::atomic<uint32_t> fence_lacks_mark;
+    std::atomic<int64_t> polls_paid_ns;  // VFS, boot clock; see poll_budget.h
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -26,17 +26,19 @@ class PackQuestion {
   public:
     // `pipe` may be closed. It must outlive this object, and stays open for the next question.
     PackQuestion(const Layout& group, const Control& control, WakePipe& pipe, PackRequest request);
-    // Repeats the request if it is old. Control::wait_acks() wakes when an answer comes.
-    std::optional<Lsn> answer(const Control& control);
+    std::optional<Lsn> answer(const Control& control);  // repeats the request if it is old
+    // Sleeps until answer() should be called again, or until the timeout. Read `seen_tick` from
+    // ack_tick before the last such call.
+    void wait(const Control& control, uint32_t seen_tick, Nanos timeout) const;
     std::optional<Lsn> await(const Control& control, Nanos patience);
 
   private:
-    void send();
+    void send(const Control& control);
 
     std::string path_;
     WakePipe* pipe_;
     PackRequest request_;
-    Instant sent_;
+    Instant repeat_at_;  // zero: not sent yet
 };
 
 // The files of a group that are not up to date, as its daemon last said. A name that begins with a

@@ -1,8 +1,11 @@
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "replicator/os/clock.h"
 #include "replicator/os/owner.h"
 #include "replicator/shm/pack_request.h"
+#include "replicator/shm/poll_budget.h"
 
 namespace tanist {
 namespace {
@@ -17,16 +20,20 @@ uint64_t answer_prefix(uint32_t ticket) {
     return uint64_t{ticket / ControlGroup::kAnswers} << kAnswerLsnBits;
 }
 
+// The packer answers about in order, so neighbours share a bit. If each answer woke all writers,
+// hundreds of them would take the packer's processor.
+uint32_t futex_bit_of(uint32_t ticket) { return kAckBit >> (1 + ticket / 32 % 31); }
+
 }  // namespace
 
 PackQuestion::PackQuestion(const Layout& group, const Control& control, WakePipe& pipe,
                            PackRequest request)
     : path_(group.requests()), pipe_(&pipe), request_(std::move(request)) {
     request_.ticket = control->group.tickets.fetch_add(1);
-    send();
+    send(control);
 }
 
-void PackQuestion::send() {
+void PackQuestion::send(const Control& control) {
     Bytes bytes;
     ByteWriter out(bytes);
     out.fields(request_.ticket, request_.inode, request_.release);
@@ -34,16 +41,15 @@ void PackQuestion::send() {
     out.fields(request_.is_for_position);  // an earlier version sends a zero here
     bytes.resize(kRequestBytes);
     // If a request had no answer, the engine may read another FIFO of that name.
-    if (!pipe_->is_open() || sent_.ns != 0) {
+    if (!pipe_->is_open() || repeat_at_.ns != 0) {
         const ActingAsOwner owner(directory_of(path_));
         Result<WakePipe> found = WakePipe::find(path_);
         *pipe_ = found ? std::move(*found) : WakePipe();
     }
-    if (::write(pipe_->fd(), bytes.data(), bytes.size()) > 0) {
-        sent_ = boot_now();
-    } else {
-        *pipe_ = WakePipe();
-    }
+    if (::write(pipe_->fd(), bytes.data(), bytes.size()) <= 0) *pipe_ = WakePipe();
+    const Instant now = boot_now();
+    if (repeat_at_.ns != 0) count_poll(control, now);
+    repeat_at_ = now + poll_interval(control, kAskAgainAfter, now);
 }
 
 std::optional<Lsn> PackQuestion::answer(const Control& control) {
@@ -51,8 +57,15 @@ std::optional<Lsn> PackQuestion::answer(const Control& control) {
     const uint64_t lsn =
         control->group.answers[ticket % ControlGroup::kAnswers].load() ^ answer_prefix(ticket);
     if (lsn != 0 && lsn >> kAnswerLsnBits == 0) return Lsn(lsn);
-    if (boot_now() - sent_ >= kAskAgainAfter) send();
+    if (boot_now() >= repeat_at_) send(control);
     return {};
+}
+
+void PackQuestion::wait(const Control& control, uint32_t seen_tick, Nanos timeout) const {
+    control->ack_waiters.fetch_add(1);
+    futex_wait_bits(&control->ack_tick, seen_tick, std::min(timeout, repeat_at_ - boot_now()),
+                    futex_bit_of(request_.ticket));
+    control->ack_waiters.fetch_sub(1);
 }
 
 std::optional<Lsn> PackQuestion::await(const Control& control, Nanos patience) {
@@ -61,7 +74,7 @@ std::optional<Lsn> PackQuestion::await(const Control& control, Nanos patience) {
         const std::optional<Lsn> lsn = answer(control);
         const bool has_no_packer = static_cast<Role>(control->role.load()) == Role::replica;
         if (lsn || has_no_packer || boot_now() >= give_up) return lsn;
-        control.wait_acks(tick, std::min(give_up - boot_now(), kAskAgainAfter), true);
+        wait(control, tick, give_up - boot_now());
     }
 }
 
@@ -111,9 +124,13 @@ std::vector<PackRequest> take_requests(const WakePipe& pipe) {
 }
 
 void answer_requests(const Control& control, const std::vector<uint32_t>& tickets, Lsn lsn) {
-    for (const uint32_t ticket : tickets)
+    uint32_t bits = 0;
+    for (const uint32_t ticket : tickets) {
         control->group.answers[ticket % ControlGroup::kAnswers] = answer_prefix(ticket) | lsn.value;
-    control.bump_acks(true);
+        bits |= futex_bit_of(ticket);
+    }
+    control->ack_tick.fetch_add(1);
+    if (bits != 0 && control->ack_waiters.load() != 0) futex_wake_bits(&control->ack_tick, bits);
 }
 
 }  // namespace tanist

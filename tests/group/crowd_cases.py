@@ -1,6 +1,9 @@
 """Something happens to a crowd of small databases at once, and the commits of another one pass them."""
+import multiprocessing
+import resource
 import shutil
 import signal
+import statistics
 
 from groups import *
 from long_cases import logged, narrow_group, relay
@@ -124,3 +127,27 @@ def a_replica_applies_a_large_commit_before_it_deletes_a_crowd(lab):
     lab.waiting('a/x.db').executescript('INSERT INTO ballast VALUES(randomblob(6000000)); INSERT INTO t VALUES(1)')
     eventually(lambda: lab.databases('b')['pending'] > CROWD), os.remove('hang'), shows('b/x.db', 1)
     assert len(glob.glob('b/*.db')) > CROWD / 2
+
+
+def sleeps_beside_frozen(lab, node, writers=400):
+    """Each writer waits in vain for 10 s. Returns how often the median one has slept."""
+    def write(path):
+        insert(db := lab.waiting(path, timeout='60s'), 1), db.execute("PRAGMA tanist_ack_timeout='10s'"), ready.wait(), os.read(start, 1)
+        before = resource.getrusage(resource.RUSAGE_SELF).ru_nvcsw
+        assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+        sleeps.put(resource.getrusage(resource.RUSAGE_SELF).ru_nvcsw - before)
+    paths, ready, sleeps, (start, starter) = crowd('a', writers), multiprocessing.Barrier(writers + 1), multiprocessing.Queue(), os.pipe()
+    lab.cluster(), [multiprocessing.Process(target=write, args=(path,), daemon=True).start() for path in paths], ready.wait(120)
+    with frozen(lab, node):
+        os.write(starter, bytes(writers))
+        return statistics.median(sleeps.get(timeout=120) for _ in paths)
+
+
+@case
+def a_crowd_of_writers_polls_less_while_it_waits_for_the_packer(lab):
+    assert sleeps_beside_frozen(lab, 'a') < 80
+
+
+@case
+def a_crowd_of_writers_polls_less_while_it_waits_for_a_replica(lab):
+    assert sleeps_beside_frozen(lab, 'b') < 80
