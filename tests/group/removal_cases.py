@@ -138,7 +138,7 @@ def a_removed_voter_is_elected_if_only_a_witness_is_left(lab):
 @case
 def a_removed_voter_is_elected_if_it_alone_has_a_confirmed_commit(lab):
     elect(lab, 'abc', 'durable:1'), lab.kill('b'), insert(lab.connect('a/x.db'), 1), lab.must('members', 'remove', 'a', 'c', '--force')
-    lab.kill('a', 'c'), lab.start('b'), shutil.copy('a/.group-tanist/members', 'b/.group-tanist')  # as if b only lagged
+    lab.kill('a', 'c'), lab.start('b'), os.rename('a/.group-tanist/members', 'b/.group-tanist/members')  # as if b only lagged
     eventually(lambda: elections(lab, 'b').get('leaderless')), lab.start('c'), is_elected_with_alarms(lab, 'c', 'b'), shows('b/x.db', 1)
 
 
