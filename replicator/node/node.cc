@@ -262,6 +262,7 @@ void Node::stop(Nanos patience) {
     const bool makes_way = options_.stands_in && line_.service_waits(layout_.ship_lock());
     if (patience > Nanos(0) && epoch_guard_.votes() && role_.engine() && !makes_way)
         handover_.ship_last_commits(began + patience * 3 / 4);
+    if (epoch_guard_.votes()) hooks_.end_primacy();  // a manual primary needs no daemon
     elections_.stop(true);
     role_.stop(std::max(patience - (boot_now() - began), patience / 4));
     hooks_.stop();

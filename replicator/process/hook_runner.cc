@@ -7,8 +7,9 @@
 namespace tanist {
 
 void HookRunner::post(HookFacts facts) {
+    if (facts.event != HookEvent::promote) end_primacy();
     if (command_of(settings_, facts.event).empty()) return;
-    posted_.put(std::move(facts));
+    posted_.put({std::move(facts), primacy_.load()});
     if (thread_.joinable()) return;
     if (const Status begun = try_thread([this] { thread_ = std::thread([this] { run(); }); });
         !begun)
@@ -25,9 +26,14 @@ void HookRunner::run() {
     while (true) {
         // Read before the queue: everything queued before the close must run.
         const bool closed = posted_.closed();
-        const auto facts = posted_.wait(1s);
-        for (const HookFacts& one : facts) run_one(one);
-        if (facts.empty() && closed) return;
+        const auto posted = posted_.wait(1s);
+        for (const auto& [facts, primacy] : posted) {
+            if (facts.event == HookEvent::promote && primacy != primacy_.load())
+                note(NoteLevel::warning, "on_promote is skipped, because that role has ended");
+            else
+                run_one(facts);
+        }
+        if (posted.empty() && closed) return;
     }
 }
 

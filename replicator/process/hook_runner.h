@@ -3,6 +3,7 @@
 // the facts, it has no input, and its output goes to the log.
 #pragma once
 
+#include <atomic>
 #include <thread>
 
 #include "replicator/os/mailbox.h"
@@ -14,17 +15,25 @@ class HookRunner {
   public:
     explicit HookRunner(HookSettings settings) : settings_(std::move(settings)) {}
     ~HookRunner() { stop(); }
-    // Call from one thread only. Does nothing if no command is set for the event.
+    // Call from one thread only. Every event but a promotion implies end_primacy().
     void post(HookFacts facts);
+    // Skips each on_promote that still waits. It would take an address from the next primary.
+    void end_primacy() { ++primacy_; }
     // Runs all queued hooks first, each within its time limit.
     void stop();
 
   private:
+    struct Posted {
+        HookFacts facts;
+        uint64_t primacy = 0;
+    };
+
     void run();
     void run_one(const HookFacts& facts);
 
     HookSettings settings_;
-    Mailbox<HookFacts> posted_;
+    Mailbox<Posted> posted_;
+    std::atomic<uint64_t> primacy_{0};
     std::thread thread_;  // started by the first event
 };
 

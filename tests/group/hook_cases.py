@@ -1,0 +1,42 @@
+"""The role changes while on_promote waits behind a slow hook."""
+from groups import *
+
+TELL = 'echo $TANIST_EVENT >> {0}/told'
+WAIT = TELL + '; while [ -e {0}/slow ]; do sleep 0.05; done'
+
+
+def told():
+    return pathlib.Path('told').read_text().split()
+
+
+def queue_on_promote(lab, nodes, *options):
+    create('a/x.db'), pathlib.Path('slow').touch(), pathlib.Path('told').touch(), lab.must('init', 'a')
+    for node in nodes[1:]:
+        lab.start(node, *options), lab.add('a', node)
+    lab.start('a', *options, '--on-promote', TELL.format(lab.folder), '--on-fence', WAIT.format(lab.folder), '--hook-timeout', '10min')
+    lab.streams('a'), eventually(lambda: options != AUTOMATIC or told())
+    lab.must('fence', 'a'), eventually(lambda: 'fence' in told()), os.truncate('told', 0), lab.must('unfence', 'a')
+
+
+def told_at_stop(lab):
+    capture = lab.thread('a', 'capture')
+    lab.nodes['a'].terminate(), eventually(lambda: not capture.exists()), os.remove('slow'), lab.nodes['a'].wait()
+    return told()
+
+
+@case
+def a_waiting_on_promote_is_skipped_after_a_switchover(lab):
+    queue_on_promote(lab, 'ab'), lab.must('switchover', 'a'), os.remove('slow'), lab.stop('a')
+    assert told() == []
+
+
+@case
+def a_waiting_on_promote_runs_only_for_the_role_that_lasts(lab):
+    queue_on_promote(lab, 'ab'), lab.must('fence', 'a'), lab.must('unfence', 'a')
+    assert told_at_stop(lab) == ['fence', 'promote']
+
+
+@case
+def a_waiting_on_promote_is_skipped_at_the_stop_of_a_voter(lab):
+    queue_on_promote(lab, 'abw', *AUTOMATIC), lab.kill('b')
+    assert 'promote' not in told_at_stop(lab)
