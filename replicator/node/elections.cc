@@ -296,7 +296,9 @@ Status Elections::start_host() {
                         site_.host.own_endpoint(),
                         role_.file().epoch,
                         log_state,
-                        [this](failover::Action order) { orders_.put(std::move(order)); }};
+                        [this, generation = generation_](failover::Action action) {
+                            orders_.put(node_order::OfHost{std::move(action), generation});
+                        }};
     auto started = std::make_unique<FailoverHost>(std::move(start), site_.host.epoch_guard());
     TANIST_TRY(started->start());
     std::lock_guard lock(mutex_);
@@ -311,7 +313,9 @@ void Elections::stop(bool for_good) {
         std::lock_guard lock(mutex_);
         old = std::move(host_);
     }
-    if (old) old->stop(for_good);
+    if (!old) return;
+    old->stop(for_good);
+    if (old->manual()) ++generation_;
 }
 
 void Elections::maintain(bool busy) {

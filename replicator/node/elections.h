@@ -52,6 +52,11 @@ class Elections {
 
     FailoverHost* host() const { return host_.get(); }  // null: this node does not vote just now
     Instant host_started() const { return host_started_; }
+    // A manual host serves one command, so its orders end with it. With automatic failover the next
+    // host continues with the same command and token, and would not repeat a StepDown or Resume.
+    bool is_current(const node_order::OfHost& order) const {
+        return host_ && order.generation == generation_;
+    }
     // Why a node that has voted has no list of voters; "": it has one, or never voted.
     const std::string& missing() const { return missing_; }
     void adopt(const MemberList& received);
@@ -130,6 +135,7 @@ class Elections {
     RateLimit changes_{2s};                    // attempts to change the list
     std::optional<std::string> last_outcome_;  // why the last one failed
     Instant host_started_{0};
+    uint64_t generation_ = 0;           // the number of manual hosts that have stopped
     Instant needed_{0};                 // when a manual host was last needed
     std::vector<Member> started_with_;  // the members of that host
     std::atomic<int> votes_queued_{0};

@@ -332,7 +332,6 @@ void Handover::show_failed_change() {
 // -- orders of the elections
 
 void Handover::carry_out(failover::Action& order) {
-    if (!elections_.host()) return;
     elections_.list();  // an engine reads the file
     std::visit([this](auto& o) { on(o); }, order);
 }
@@ -341,9 +340,7 @@ void Handover::carry_out(failover::Action& order) {
 // always see commits that a failover may discard.
 void Handover::on(failover::action::BeginEpoch& order) {
     const Epoch next = order.token.epoch();
-    // The order may be of a host that a failed command has stopped. The next one lacks its token.
-    const failover::NodeView view = elections_.host()->view();
-    if (view.promised > next || !view.token || view.token->epoch() != next) return;
+    if (elections_.host()->view().promised > next) return;
     if (!failover::by_operator(order.token.terms.kind) && !why_removed(site_.layout).empty())
         report_undone_removal(site_.layout, "this node");
     change_.end_shipping_barrier();

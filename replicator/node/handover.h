@@ -26,7 +26,7 @@ class Handover {
 
     void carry_out(node_order::Command& command);
     void carry_out(node_order::Leave& order);
-    void carry_out(failover::Action& order);
+    void carry_out(failover::Action& order);               // requires: a host runs
     bool is_busy() const { return pending_.has_value(); }  // a command waits for the voters
     void maintain();  // answers that command when it is done or has timed out
     // For the stop of a voter. Requires: an engine runs, and the node thread has ended.

@@ -64,7 +64,9 @@ class Node final : RoleHost {
     void handle(node_order::Leave& order) { handover_.carry_out(order); }
     void handle(failover::event::Received& vote) { elections_.take(vote); }
     void handle(MemberList& given) { elections_.adopt(given); }
-    void handle(failover::Action& order) { handover_.carry_out(order); }
+    void handle(node_order::OfHost& order) {
+        if (elections_.is_current(order)) handover_.carry_out(order.action);
+    }
     void handle(MemberSaid& said) { elections_.take(said); }
     void handle(Superseded& news) { change_.supersede(news); }
     void handle(Divergence& found) { change_.save_diverged(found); }

@@ -23,6 +23,10 @@ struct Leave {
     std::function<void(bool again)> done;  // called once; `again`: a replica can take over soon
     Instant give_up;
 };
+struct OfHost {
+    failover::Action action;
+    uint64_t generation = 0;  // see Elections::is_current()
+};
 }  // namespace node_order
 
 // The answers to a Command. The code "refused" becomes exit code 3 of the command line.
@@ -33,6 +37,6 @@ void audit_answer(const Layout& layout, const OperatorCommand& command, const Js
 // Received: with manual failover, the failover host may have to start for a message.
 // MemberList: it has newer voters, and comes from a member that may lead.
 using NodeOrder = std::variant<node_order::Command, node_order::Leave, failover::event::Received,
-                               MemberList, failover::Action, MemberSaid, Superseded, Divergence>;
+                               MemberList, node_order::OfHost, MemberSaid, Superseded, Divergence>;
 
 }  // namespace tanist

@@ -9,6 +9,7 @@ from voter_cases import elect
 from waiting_cases import C, promote_by_force, three_nodes
 
 D = 'd/x.db'
+SWITCHOVER_SECONDS = 10  # then the daemon gives it up
 
 
 def logs(node, words):
@@ -179,8 +180,8 @@ def slow_down(path):
     os.symlink(path, 'next'), os.rename('next', 'slow')
 
 
-def stays_unanswered(command):
-    assert concurrent.futures.wait([command], 1).not_done
+def stays_unanswered(command, seconds=1):
+    assert concurrent.futures.wait([command], seconds).not_done
 
 
 @case
@@ -196,14 +197,42 @@ def a_promotion_that_has_failed_takes_no_effect_with_the_next_command(lab):
     assert 'error' in promote.result() and lab.must('status', B)['role'] == 'replica'
 
 
-@case
-def a_switchover_that_has_failed_stops_no_writer_with_the_next_command(lab):
+def begin_slow_switchover(lab):
     three_nodes(lab), lab.stop('b'), lab.stop('a'), start(lab, 'b')
     with lab.failing_disk(SYNCS_HANG='slow'):
         start(lab, 'a')
     eventually(lambda: 'error' not in lab.tanist('switchover', A, '--dry-run')), slow_down('audit.log')
-    switchover = beside(lab.tanist, 'switchover', A)
+    switchover = beside(lab.tanist, 'switchover', A, '--to', 'b')
     eventually(lambda: os.path.exists('slow.seen'))
+    return switchover
+
+
+def switch_over_behind_a_late_answer(lab, before_b_applies):
+    """The node thread hangs until the first switchover has timed out. Its queue has the second one, and then the answer."""
+    stays_unanswered(first := begin_slow_switchover(lab))  # so its drain appends a record
+    end = lab.must('status', A)['log']['end']
+    with lab.hanging_thread('b', 'apply'):
+        os.remove('slow'), eventually(lambda: lab.must('status', A)['log']['end'] > end), os.remove('slow.seen')
+        slow_down('audit.log'), beside(await_orders, lab, A), eventually(lambda: os.path.exists('slow.seen'))
+        stays_unanswered(second := beside(lab.must, 'switchover', A, '--to', 'b'), 0.5), before_b_applies()
+    stays_unanswered(second, SWITCHOVER_SECONDS), os.remove('slow'), second.result()
+    assert 'error' in first.result()
+    eventually(lambda: not is_read_only(B)), run(B, 'INSERT INTO t VALUES(1)'), shows(A, 0, 1)
+
+
+@case
+def the_late_failure_of_a_switchover_does_not_fail_the_next_one(lab):
+    switch_over_behind_a_late_answer(lab, lambda: logs('a', 'switchover given up'))
+
+
+@case
+def the_late_release_of_a_switchover_does_not_fail_the_next_one(lab):
+    switch_over_behind_a_late_answer(lab, lambda: None)
+
+
+@case
+def a_switchover_that_has_failed_stops_no_writer_with_the_next_command(lab):
+    switchover = begin_slow_switchover(lab)
     with lab.hanging_thread('a', 'vote'):
         os.remove('slow'), logs(A + '-tanist/audit', 'in time')
         plan = beside(lab.tanist, 'switchover', A, '--dry-run')
