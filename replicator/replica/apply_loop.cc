@@ -408,7 +408,7 @@ Lsn ApplyLoop::due() {
     if (shared_.promoted.load()) return durable;
     const Lsn all = appliable(durable, Lsn{shared_.committed_lsn.load()});
     const Lsn due = delay_.due(all, boot_now());
-    return shared_.holding.load() ? Lsn(0) : due;
+    return shared_.held.load() ? Lsn(0) : due;
 }
 
 Nanos ApplyLoop::patience_for_readers() const {
@@ -425,16 +425,17 @@ bool ApplyLoop::waits_for_readers() {
 }
 
 void ApplyLoop::apply_what_is_due() {
-    const bool held = shared_.held.load();
+    const uint64_t hold_version = shared_.hold_version.load();
     if (applier_) {
         if (auto bounded = applier_->set_bounded(shared_.applies_late()); !bounded) {
             shared_.control.set_problem(bounded.error().message);
             return;
         }
     }
-    shared_.holding.store(held);
+    shared_.hold_obeyed.store(hold_version);
     if (!applier_ || stuck_) return;
-    if (!held && std::exchange(hold_stopped_sync_, false)) shared_.control.set_problem("");
+    if (!shared_.held.load() && std::exchange(hold_stopped_sync_, false))
+        shared_.control.set_problem("");
     const Lsn target = due();
     if (target <= applier_->applied().position.lsn) {
         if (std::exchange(retry_, false)) shared_.control.set_problem("");
@@ -445,7 +446,7 @@ void ApplyLoop::apply_what_is_due() {
     // end.
     const auto goes_on = [&] {
         publish_applied();
-        return shared_.held.load() == held && !waits_for_readers();
+        return !shared_.held.load() && !waits_for_readers();
     };
     auto outcome = apply_pause_.run([&] { return applier_->apply(*reader_, target, goes_on); });
     if (!outcome) return apply_failed(outcome.error(), target);

@@ -189,10 +189,14 @@ Result<Lsn> Replica::hold(bool held) {
     ReplicaShared& shared = state_->shared;
     TANIST_TRY(keep_held(shared.layout, held));
     const bool was_held = shared.held.exchange(held);
+    // The apply thread may still be at an earlier order, so its last value of `held` proves
+    // nothing.
+    if (held != was_held) ++shared.hold_version;
     shared.control->held.store(held ? 1 : 0);
     if (held != was_held) shared.to_net.put(receiver_event::Late{shared.applies_late(), held});
     shared.to_apply.put(apply_command::Apply{});
-    for (const Instant give_up = boot_now() + kHoldPatience; shared.holding.load() != held;) {
+    const Instant give_up = boot_now() + kHoldPatience;
+    while (shared.hold_obeyed.load() != shared.hold_version.load()) {
         if (boot_now() >= give_up) {
             return Error{Errc::busy, shared.layout.db +
                                          " is still applying a large commit; it obeys after that"};

@@ -93,8 +93,9 @@ struct ReplicaShared {
     std::atomic<bool> promoted{false};      // apply the whole log, settled or not
     std::atomic<bool> differs{false};       // see status/differences.h
     void set_differs(bool found);
-    std::atomic<bool> held{false};     // apply nothing, by order of an operator
-    std::atomic<bool> holding{false};  // apply writes: the value of `held` in force
+    std::atomic<bool> held{false};          // apply nothing, by order of an operator
+    std::atomic<uint64_t> hold_version{1};  // grows after each change of `held`
+    std::atomic<uint64_t> hold_obeyed{0};   // apply writes: the version in force
     bool applies_late() const { return held.load() || settings.apply_delay.count() != 0; }
 
     // apply: the database is about to change in a way that the log does not describe. Waits until

@@ -1,6 +1,8 @@
 """A replica lags on purpose, and its log has a commit that the next primary lacks."""
 from groups import *
+from outdated_cases import slow_sync
 from schema_cases import for_group_and_single
+from sync_cases import A, B, create_with_backup, set_up
 
 
 def add_replica(lab, node):
@@ -28,3 +30,16 @@ def a_failover_keeps_the_lag_of_a_held_replica(lab, node):
     add_replica(lab, node), lab.must('hold', node('c')), fail_over_behind_it(lab, node)
     assert values('c/x.db') == [1]
     lab.must('hold', node('c'), '--release'), shows('c/x.db', 1, 2, 4)
+
+
+@case
+def a_hold_after_an_unfinished_release_keeps_the_state(lab):
+    create_with_backup(0)
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        set_up(lab)
+    lab.must('hold', B), insert(db := lab.waiting(A), 3), insert(db, 4), lab.stop('a')
+    with slow_sync('b/*/intent', lambda: lab.tanist('hold', '--release', B)):
+        early = lab.tanist('hold', B)
+    eventually(lambda: 'error' not in lab.tanist('hold', B)), lab.stop('b')
+    assert values(B) == [1, 2]
+    assert 'error' in early  # the apply thread had not obeyed yet
