@@ -109,7 +109,7 @@ class Finder {
     Status read_marks(const std::vector<std::string>& names) {
         for (const std::string& name : names) {
             Result<Opened> opened = open_segment(directory_, name, cipher_);
-            if (!opened && opened.error().is_bad_read) return opened.error();
+            if (!opened && opened.error().code == Errc::io) return opened.error();
             if (!opened.ok() || !opened->mark) continue;
             found_.durable = std::max(found_.durable, opened->mark->mark.durable);
             found_.power_lost = opened->mark->mark.boot != boot_id();
