@@ -189,6 +189,9 @@ class Log {
     // corrupt: a record is damaged, or its file is gone. All records so far are then in doubt. New
     // ones go to another segment, so that no delta builds on them.
     Status check(Lsn from, Lsn last);
+    // After a reader's `error` in [from, last]: true if a record is absent, or if check() confirms
+    // damage. Otherwise the error may pass, and no decision may build on it.
+    bool is_lost(const Error& error, Lsn from, Lsn last);
     // The newest record in doubt that a check could not read; nothing once they are dropped. Any
     // thread.
     std::optional<LogDamage> damage() const;
@@ -220,6 +223,8 @@ class LogReader {
     // The header of this record, verified against its checksum. not_found: the record is not
     // written yet, or it was dropped (compare with Log::stat().first).
     Result<RecordHeader> header_of(Lsn lsn);
+    // Nothing: the log does not have `lsn`. An error says nothing about that.
+    Result<std::optional<RecordHeader>> header_if_there(Lsn lsn);
     // Reads bytes [offset, offset + out.size()) of the record as on the wire: header, payload,
     // padding.
     Status read(Lsn lsn, uint64_t offset, MutableBytes out);

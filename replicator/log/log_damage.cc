@@ -24,6 +24,10 @@ Status Log::check(Lsn from, Lsn last) {
     return ok_status();
 }
 
+bool Log::is_lost(const Error& error, Lsn from, Lsn last) {
+    return error.code == Errc::not_found || (error.code == Errc::corrupt && !check(from, last));
+}
+
 std::optional<LogDamage> Log::damage() const {
     if (state_->in_doubt.load().value == 0 || stat().in_doubt.value == 0) return std::nullopt;
     const std::lock_guard lock(state_->mutex);

@@ -317,6 +317,12 @@ Result<RecordHeader> LogReader::header_of(Lsn lsn) {
     return state_->cached->header;
 }
 
+Result<std::optional<RecordHeader>> LogReader::header_if_there(Lsn lsn) {
+    const Result<RecordHeader> header = header_of(lsn);
+    if (!header && header.error().code != Errc::not_found) return header.error();
+    return header ? std::optional(*header) : std::nullopt;
+}
+
 Status LogReader::read(Lsn lsn, uint64_t offset, MutableBytes out) {
     State& s = *state_;
     TANIST_TRY(s.locate(lsn));
