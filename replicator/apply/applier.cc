@@ -24,19 +24,20 @@ constexpr auto kLockPatience = std::chrono::seconds(10);
 
 // The last record that the database may contain, at or after `from`: the log's end, or the record
 // before a GAP. Only a sync leads past a GAP.
-Lsn last_appliable(LogReader& log, Lsn from) {
+Result<Lsn> last_appliable(LogReader& log, Lsn from) {
     Lsn last = from;
     for (;;) {
-        Result<RecordHeader> record = log.header_of(last.next());
-        if (!record.ok() || record->kind == RecordKind::gap) return last;
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(last.next()));
+        if (!record || record->kind == RecordKind::gap) return last;
         last = last.next();
     }
 }
 
 // A record up to the target of a local commit was already settled.
-std::optional<RecordHeader> unsettled(LogReader& log, Lsn last, const Intent& intent) {
-    const std::optional<RecordHeader> record = unsettled_commit(log, last);
-    if (!record || log.header_of(last.next()).ok()) return std::nullopt;
+Result<std::optional<RecordHeader>> unsettled(LogReader& log, Lsn last, const Intent& intent) {
+    const std::optional<RecordHeader> record = TANIST_TRY(unsettled_commit(log, last));
+    if (!record || TANIST_TRY(log.header_if_there(last.next())))
+        return std::optional<RecordHeader>();
     const bool settled =
         intent.target == record->point() || intent.target.position > record->position();
     return settled ? std::nullopt : record;
@@ -74,13 +75,13 @@ struct Applier::Batch {
     std::string stopped;  // why the log does not lead on after `end`
 };
 
-std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end) {
+Result<std::optional<RecordHeader>> unsettled_commit(LogReader& log, Lsn end) {
     for (Lsn lsn = end; lsn.value != 0; lsn = Lsn(lsn.value - 1)) {
-        const Result<RecordHeader> record = log.header_of(lsn);
-        if (record.ok() && record->kind == RecordKind::commit) return *record;
-        if (!record.ok() || record->kind != RecordKind::epoch || record->page_bytes != 0) break;
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(lsn));
+        if (!record || record->kind == RecordKind::commit) return record;
+        if (record->kind != RecordKind::epoch || record->page_bytes != 0) break;
     }
-    return std::nullopt;
+    return std::optional<RecordHeader>();
 }
 
 // If the intent cannot be written now, its next write has the flag.
@@ -112,10 +113,11 @@ Status Applier::recover(LogReader& log, const Intent& last) {
     durable_ = last.durable;
     const bool same_boot = last.boot == boot_id();
     applied_ = same_boot ? last.done : last.durable;
-    cover_ = same_boot ? last.target.position.lsn : last_appliable(log, applied_.position.lsn);
+    cover_ = TANIST_TRY(same_boot ? last.target.position.lsn
+                                  : last_appliable(log, applied_.position.lsn));
     if (last.bounded) cover_ = std::min(cover_, last.target.position.lsn);
     if (applied_.position.lsn >= cover_) return ok_status();
-    if (!same_boot) waits_for_ = unsettled(log, cover_, last);
+    if (!same_boot) waits_for_ = TANIST_TRY(unsettled(log, cover_, last));
     return waits_for_ ? ok_status() : replay(log);
 }
 
@@ -162,9 +164,8 @@ Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
     batch.end = applied_;
     for (uint64_t gathered = 0; batch.end.position.lsn < up_to;) {
         const Lsn lsn = batch.end.position.lsn.next();
-        Result<RecordHeader> record = log.header_of(lsn);
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(lsn));
         if (!record) {
-            if (record.error().code != Errc::not_found) return std::move(record).error();
             batch.stopped = "record " + std::to_string(lsn.value) + " is no longer in the log";
             break;
         }

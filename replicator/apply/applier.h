@@ -29,7 +29,7 @@ struct ApplyOutcome {
 // The last commit up to `end`, if only a primary knows its outcome. Every later record settles a
 // commit, except an EPOCH that names no place in a WAL: its writer may not have shown the commit
 // (primary/barrier_shipper.h).
-std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end);
+Result<std::optional<RecordHeader>> unsettled_commit(LogReader& log, Lsn end);
 
 // Returns `outcome`. If a sync of `database` has failed, first sets Intent::fsync_failed.
 Status watch_fsync(SqliteHandle& database, IntentFile& intent, Status outcome);

@@ -100,7 +100,7 @@ Result<RecentPages> RecentPages::load(const std::string& path, LogReader& log, c
     RecentPages recent(path);
     Loader loader(recent, log);
     for (Lsn lsn = at.position.lsn.next(); lsn <= through; lsn = lsn.next()) {
-        const Result<RecordHeader> record = log.header_of(lsn);
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(lsn));
         if (!record) break;
         if (record->kind == RecordKind::commit) TANIST_TRY(loader.add(*record, false));
     }
@@ -113,7 +113,7 @@ Result<RecentPages> RecentPages::load(const std::string& path, LogReader& log, c
         }
         const bool leads_to_saved = saved && saved->at.position.lsn < lsn;
         if (!leads_to_saved && at.position.lsn.value - lsn.value >= kRecordsReadMax) break;
-        const Result<RecordHeader> record = log.header_of(lsn);
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(lsn));
         if (!record || record->kind == RecordKind::gap) break;
         if (TANIST_TRY(log.takes_effect(*record))) TANIST_TRY(loader.add(*record, true));
         chain = record->previous;

@@ -91,7 +91,8 @@ Status ApplyLoop::open(std::string* sync_reason) {
     }
     *sync_reason = !not_ours_.empty() ? not_ours_
                    : last->syncing    ? "an earlier sync was interrupted"
-                                      : why_log_does_not_fit(applier_->applied());
+                                      : "";
+    if (sync_reason->empty()) *sync_reason = TANIST_TRY(why_log_does_not_fit(applier_->applied()));
     if (sync_reason->empty()) open_files();
     return ok_status();
 }
@@ -253,14 +254,15 @@ void ApplyLoop::follow_file() {
     shared_.control->file_changes.fetch_add(1);
 }
 
-std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
-    LogStat stat = shared_.log->stat();
-    if (at == stat.base || at == stat.end) return "";
-    if (at.position.lsn <= stat.base.position.lsn) return "the log begins after the database";
-    if (at.position.lsn >= stat.end.position.lsn) return "the database is ahead of the log";
-    auto header = reader_->header_of(at.position.lsn);
-    if (!header) return "the log cannot be read at the database's position";
-    return header->chain == at.chain ? "" : "the log is of another history than the database";
+Result<std::string> ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
+    const LogStat stat = shared_.log->stat();
+    const Lsn lsn = at.position.lsn;
+    if (at == stat.base || at == stat.end) return std::string();
+    if (lsn <= stat.base.position.lsn) return std::string("the log begins after the database");
+    if (lsn >= stat.end.position.lsn) return std::string("the database is ahead of the log");
+    const RecordHeader header = TANIST_TRY(reader_->header_of(lsn));
+    if (header.chain == at.chain) return std::string();
+    return std::string("the log is of another history than the database");
 }
 
 Status ApplyLoop::open_applier(std::optional<RecentPages> recent) {

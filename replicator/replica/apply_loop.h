@@ -73,7 +73,7 @@ class ApplyLoop {
     int64_t intent_written_ns() const;
     Status may_replace_file() const;
     Status begin_anew(const std::string& happened);
-    std::string why_log_does_not_fit(const LogPoint& at);
+    Result<std::string> why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
     void open_files();
     void publish_applied();

@@ -64,7 +64,7 @@ struct Replica::State {
     Status replace_lost_intent();
     Status check_log();
     Status run();
-    Lsn settled_in_log(Lsn end) const;
+    Result<Lsn> settled_in_log(Lsn end) const;
 };
 
 Status Replica::State::open(bool replace) {
@@ -145,7 +145,8 @@ Status Replica::State::run() {
                         .is_group = shared.layout.is_group()};
     if (!sync_reason.empty()) start.state = ReplicaState::needs_sync;
     if (!apply.has_database()) start.state = ReplicaState::empty;
-    shared.committed_lsn.store(settled_in_log(end.position.lsn).value);
+    const Lsn settled = TANIST_TRY(settled_in_log(end.position.lsn));
+    shared.committed_lsn.store(settled.value);
     shared.whole.store(start.state == ReplicaState::following);
     store.start();
     apply.start();
@@ -156,9 +157,10 @@ Status Replica::State::run() {
 }
 
 // The last settled record, as far as this log shows. The primary may still abort the last commit.
-Lsn Replica::State::settled_in_log(Lsn end) const {
+Result<Lsn> Replica::State::settled_in_log(Lsn end) const {
     if (end.value == 0) return end;
-    const std::optional<RecordHeader> last = unsettled_commit(*shared.log->reader(), end);
+    const std::optional<RecordHeader> last =
+        TANIST_TRY(unsettled_commit(*shared.log->reader(), end));
     return last ? std::max(Lsn(last->lsn.value - 1), apply.applied().position.lsn) : end;
 }
 
