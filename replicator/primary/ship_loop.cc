@@ -244,7 +244,12 @@ void ShipLoop::receive_all() {
         if (member_list_sender_->takes(member, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
             if (envelope->session != peer.session) continue;
-            if (was_set_back(peer, *welcome, Lsn(envelope->offset))) {
+            const Result<bool> set_back = was_set_back(peer, *welcome, Lsn(envelope->offset));
+            if (!set_back) {
+                step(peer, replica_progress_event::LinkFailed{set_back.error().message});
+                continue;
+            }
+            if (*set_back) {
                 options_.superseded({options_.self.epoch, peer.member.endpoint, true});
                 step(peer, replica_progress_event::LinkFailed{kPrimaryIsBehind});
                 continue;
@@ -284,11 +289,12 @@ void ShipLoop::receive_all() {
 
 // True if the replica has a record that this node wrote and lost, other than by a power cut. A
 // power cut ends the epoch, and loses only records after `synced`.
-bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const {
+Result<bool> ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const {
     if (!options_.began || !peer_auth_->may_lead(peer.server)) return false;
     if (welcome.end.epoch != options_.self.epoch)
         return welcome.end.epoch == options_.began->epoch && synced > options_.began->lsn;
     const Result<RecordHeader> own = peer.reader->header_of(welcome.end.lsn);
+    if (!own && !log_.is_lost(own.error(), welcome.end.lsn, welcome.end.lsn)) return own.error();
     return own ? own->chain != welcome.end_chain : welcome.end.lsn > log_.end().position.lsn;
 }
 

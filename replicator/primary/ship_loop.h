@@ -117,7 +117,7 @@ class ShipLoop {
     void reload_members();
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
-    bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
+    Result<bool> was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
     void keep_diverged();
     std::string why_double(const Peer& peer) const;
     bool reached_by(Peer& peer, const NodeKey& node);
