@@ -214,7 +214,7 @@ Status Archiver::archive_log() {
         if (writes) {
             TANIST_TRY(pause(Nanos(0)));
             auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
-            if (!file && is_lost(file.error(), end)) {
+            if (!file && log.is_lost(file.error(), after_->lsn.next(), end)) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
                 file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
                 broken = true;
@@ -233,12 +233,6 @@ Status Archiver::archive_log() {
     return ok_status();
 }
 
-// Whether the log will never give all records up to `end`. One bad read does not prove that.
-bool Archiver::is_lost(const Error& error, Lsn end) {
-    if (error.code != Errc::corrupt) return error.code == Errc::not_found;
-    return !options_.primary->log.check(after_->lsn.next(), end);
-}
-
 bool Archiver::has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known) {
     if (read) known.was_read(file.name());
     return !read && read.error().is_bad_read && known.lasts(file.name(), boot_now());
@@ -252,7 +246,7 @@ bool Archiver::is_denied(const Result<bool>& read) {
 }
 
 Status Archiver::resume(LogReader& reader) {
-    const Log& log = options_.primary->log;
+    Log& log = options_.primary->log;
     Lsn archived(INT64_MAX);  // a new archive has lost nothing
     for (const HistoryFolder::Extent extent :
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
@@ -266,7 +260,9 @@ Status Archiver::resume(LogReader& reader) {
             sequence_ = std::max(sequence_, file.sequence);
         if (through_ == 0) inherited_ = sequence_;
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
-            const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
+            const Lsn last = file->last.lsn();
+            const Result<ArchivePoint> ours = point_in_log(log, reader, last);
+            if (!ours && !log.is_lost(ours.error(), last, last)) return ours.error();
             if (!ours || *ours != file->last) continue;
             Result<bool> is_torn = history_.is_torn(*file);
             // An unreadable file may come back, so it stays.

@@ -65,7 +65,6 @@ class Archiver {
     // -- archiver.cc: the log thread
     void run_log();
     Status archive_log();
-    bool is_lost(const Error& error, Lsn end);
     static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
     static bool is_denied(const Result<bool>& read);
     Status resume(LogReader& reader);
