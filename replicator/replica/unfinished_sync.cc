@@ -12,9 +12,11 @@ namespace tanist {
 namespace {
 
 // The setting may have changed since the pages were staged.
-StagedForm form_of_staged(const Layout& layout, const LogOptions& options, uint32_t page_bytes) {
+Result<StagedForm> form_of_staged(const Layout& layout, const LogOptions& options,
+                                  uint32_t page_bytes) {
     const StagedForm sealed(options.cipher);
-    return Staging(layout.base(), layout.db, sealed).is_whole(page_bytes) ? sealed : StagedForm();
+    const bool fits = TANIST_TRY(Staging(layout.base(), layout.db, sealed).is_whole(page_bytes));
+    return fits ? sealed : StagedForm();
 }
 
 Status finish_database(const SqliteApi& api, const Layout& layout, const StagedForm& form, Log& log,
@@ -52,7 +54,7 @@ Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
         const LogOptions options = TANIST_TRY(log_options(layout, settings));
         const auto log = Log::open(files.path(), group, options);
         if (!log && log.error().code == Errc::refused) return log.error();  // its key may come back
-        const StagedForm form = form_of_staged(layout, options, plan->page_bytes);
+        const StagedForm form = TANIST_TRY(form_of_staged(layout, options, plan->page_bytes));
         Status done = log ? finish_database(api, layout, form, **log, intent) : log.error();
         // If an fsync of an earlier try has failed, the WAL may stay unreadable.
         if (!done && may_pass(done.error().code) && !last->fsync_failed) {

@@ -36,7 +36,9 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages, bool for_install) 
     db_pages_ = db_pages;
     TANIST_TRY(make_directory(directory_));
     TANIST_TRY(remove_path(copy_path()));
-    if (!is_whole(page_bytes)) TANIST_TRY(start_anew());
+    const Result<bool> whole = is_whole(page_bytes);
+    if (!whole && for_install) return whole.error();
+    if (!whole || !*whole) TANIST_TRY(start_anew());
     TANIST_TRY(make_private(pages_path()));  // an interrupted install leaves the database's mode
     pages_ = TANIST_TRY(File::open(pages_path(), File::Mode::write));
     have_ = TANIST_TRY(File::open(have_path(), File::Mode::create));
@@ -57,10 +59,12 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages, bool for_install) 
     return ok_status();
 }
 
-bool Staging::is_whole(uint32_t page_bytes) const {
+Result<bool> Staging::is_whole(uint32_t page_bytes) const {
     const Result<Bytes> meta = read_file(meta_path(), kMetaBytes);
-    return meta.ok() && *meta == encode_meta(page_bytes, form_) && path_exists(pages_path()) &&
-           path_exists(have_path());
+    if (!meta && meta.error().code == Errc::io) return meta.error();
+    if (!meta || *meta != encode_meta(page_bytes, form_)) return false;
+    if (!TANIST_TRY(is_there(pages_path()))) return false;
+    return is_there(have_path());
 }
 
 Status Staging::sync() {

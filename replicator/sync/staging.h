@@ -27,7 +27,7 @@ class Staging {
     // Removes the pages that an earlier sync left if their form or key differs.
     Status keep_own_form();
     // Whether begin() would find staged pages with this page size, in this form.
-    bool is_whole(uint32_t page_bytes) const;
+    Result<bool> is_whole(uint32_t page_bytes) const;
     // Makes the staged pages durable. io: another call would prove nothing, so begin() again.
     Status sync();
     bool has(uint32_t pgno) const;

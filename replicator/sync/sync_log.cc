@@ -20,10 +20,11 @@ Status SyncLogFiles::drop() const {
 Result<bool> SyncLogFiles::is_moving() const { return is_there(moving()); }
 
 Status SyncLogFiles::keep() const {
-    if (has_install_plan(base_)) {
+    const std::string plan = base_ + "/install";
+    if (TANIST_TRY(is_there(plan))) {
         TANIST_TRY(remove_files_of(log_));
         TANIST_TRY(sync_directory(log_));
-        TANIST_TRY(rename_path(base_ + "/install", moving()));
+        TANIST_TRY(rename_path(plan, moving()));
         TANIST_TRY(sync_directory(base_));
     }
     if (path_exists(path())) {
