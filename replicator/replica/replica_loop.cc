@@ -11,7 +11,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/local/diverged_tail.h"
-#include "replicator/status/differences.h"
 
 namespace tanist {
 namespace {
@@ -65,7 +64,7 @@ void ReplicaLoop::run() {
         publish_view();
         if (!file_polls_.allows(polled)) continue;
         report_diverged();
-        shared_.differs.store(!why_node_differs(shared_.layout, Role::replica).empty());
+        shared_.refresh_differs();
     }
 }
 

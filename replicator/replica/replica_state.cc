@@ -97,10 +97,21 @@ Status ReplicaShared::keep_sync_log() {
 }
 
 void ReplicaShared::set_differs(bool found) {
+    const std::lock_guard lock(keeping_differs_);
     if (found) differs.store(true);
-    if (const Status kept = keep_differs(layout, found); !kept)
+    const Status kept = keep_differs(layout, found);
+    differs_is_unwritten_ = found && !kept;
+    if (!kept)
         note(NoteLevel::warning, "the result of a comparison is not kept",
              {{"reason", kept.error().message}});
+}
+
+void ReplicaShared::refresh_differs() {
+    if (differs_is_unwritten_) {
+        const std::lock_guard lock(keeping_differs_);
+        differs_is_unwritten_ = differs_is_unwritten_ && !keep_differs(layout, true);
+    }
+    differs.store(differs_is_unwritten_ || !why_node_differs(layout, Role::replica).empty());
 }
 
 }  // namespace tanist

@@ -93,6 +93,7 @@ struct ReplicaShared {
     std::atomic<bool> promoted{false};      // apply the whole log, settled or not
     std::atomic<bool> differs{false};       // see status/differences.h
     void set_differs(bool found);
+    void refresh_differs();                 // repeats a failed write, and follows the files
     std::atomic<bool> held{false};          // apply nothing, by order of an operator
     std::atomic<uint64_t> hold_version{1};  // grows after each change of `held`
     std::atomic<uint64_t> hold_obeyed{0};   // apply writes: the version in force
@@ -107,6 +108,8 @@ struct ReplicaShared {
 
   private:
     mutable std::mutex exchanging_;  // guards the pointer `log` against other threads
+    std::mutex keeping_differs_;     // guards the writes of Layout::differs() and of the next field
+    std::atomic<bool> differs_is_unwritten_{false};
 };
 
 }  // namespace tanist

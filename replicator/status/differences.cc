@@ -79,7 +79,8 @@ void count_verified(Json& status) {
 }
 
 Status keep_differs(const Layout& layout, bool differs) {
-    if (path_exists(layout.differs()) == differs) return ok_status();
+    const Result<bool> kept = is_there(layout.differs());
+    if (kept && *kept == differs) return ok_status();
     if (differs) return replace_file(layout.differs(), {});
     TANIST_TRY(remove_path(layout.differs()));
     return sync_directory(layout.directory);
