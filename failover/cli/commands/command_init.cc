@@ -32,8 +32,7 @@ Status prepare_database(const Options& options, const Layout& layout) {
     }
     if (!options.patterns.empty() || options.target.ends_with('/'))
         return invalid(options.target + " is no directory; a group needs one that exists");
-    const Result<std::vector<Member>> others = read_other_members(layout);
-    if (is_missing_or_empty(layout.db) && others && !others->empty()) {
+    if (is_missing_or_empty(layout.db) && !TANIST_TRY(read_other_members(layout)).empty()) {
         return refused(
             layout.db +
             " is missing, and an empty one would empty its replicas; promote a replica or restore "
