@@ -257,7 +257,7 @@ void CaptureLoop::sync_as_asked(bool here) {
 void CaptureLoop::poll_here() {
     notified_ns_.store(boot_now().ns, std::memory_order_relaxed);
     const std::unique_lock lock(poll_mutex_, std::try_to_lock);
-    if (!lock.owns_lock())
+    if (!lock.owns_lock() || (capturer_ && capturer_->may_take_long()))
         wake();
     else if (capturer_)
         poll_with_sync_count();
@@ -265,7 +265,7 @@ void CaptureLoop::poll_here() {
 
 void CaptureLoop::sync_from_here() {
     const std::unique_lock lock(poll_mutex_, std::try_to_lock);
-    if (!lock.owns_lock())
+    if (!lock.owns_lock() || (capturer_ && capturer_->may_take_long()))
         wake();
     else if (capturer_)
         sync_as_asked(true);

@@ -90,7 +90,8 @@ class CaptureLoop {
     void wake();  // makes the thread look now
     // For commits that wait for replicas. poll_here() captures on the calling thread.
     // sync_from_here() then syncs what was asked for, or leaves that to the sync thread if the disk
-    // is slow. If the capture thread is at work, both wake it instead. `log_grew` is not called for
+    // is slow. If the capture thread is at work, both wake it instead. They also leave long work to
+    // it, because the caller must keep its sessions and the lease. `log_grew` is not called for
     // commits found here.
     void poll_here();
     void sync_from_here();

@@ -106,3 +106,27 @@ def a_long_transfer_does_not_wait_for_the_link_unless_commits_do(lab):
 def verify_of_one_database_waits_for_its_long_commit(lab):
     narrow_group(lab), lab.waiting('a/s.db', 'async').execute('INSERT INTO ballast VALUES(randomblob(14000000))')
     assert lab.tanist('verify', 'a/s.db')['files']['differing'] == {}
+
+
+def replica_hears_primary_during(lab, kind, path, megabytes):
+    """The primary's work for a waiting commit stands still at a write to `path`."""
+    create(A)
+    with lab.failing_disk(**{kind: 'hang'}):
+        set_up(lab)
+    os.symlink(path, 'hang')
+    commit = beside(lambda: lab.waiting(A).executescript(
+        f'PRAGMA wal_autocheckpoint=0; INSERT INTO ballast VALUES(zeroblob({megabytes} << 20))'))
+    eventually(lambda: os.path.exists('hang.seen'))
+    since = time.monotonic() + 1  # earlier messages may still be on their way
+    eventually(lambda: time.monotonic() - lab.must('status', B)['primary_heard_seconds_ago'] > since, 'a heartbeat')
+    os.remove('hang'), commit.result()
+
+
+@case
+def a_long_capture_of_a_waiting_commit_stops_no_heartbeat(lab):
+    replica_hears_primary_during(lab, 'OWN_WRITES_HANG', A + '-tanist/log/*', 20)
+
+
+@case
+def a_long_write_back_of_a_waiting_commit_stops_no_heartbeat(lab):
+    replica_hears_primary_during(lab, 'WRITES_HANG', A, 70)

@@ -17,12 +17,28 @@ constexpr uint64_t kLetGoFactor = 4;
 // Longer than any kernel's tick. The engine does not wait for a clock that was set back.
 constexpr Nanos kFileClockTick = 20ms;
 constexpr Nanos kClockPoll = 500us;
+constexpr uint64_t kLongCaptureBytes = 1u << 20;
+constexpr uint64_t kLongWriteBackBytes = 32u << 20;
 
 }  // namespace
 
 uint64_t Capturer::State::wal_bytes() const {
     if (known.wal.frame == 0) return 0;
     return wal_frame_offset(known.wal.frame + 1, known.page_bytes);
+}
+
+// A header that cannot be read is just getting a commit of unknown size.
+bool Capturer::may_take_long() const {
+    const State& state = *state_;
+    const std::optional<WalIndexHeader> now = read_wal_index_header(state.index);
+    if (!now || state.wal_file_is_too_long) return true;
+    const ControlPrepare& slot = state.control->prepare;
+    const bool is_held = phase_of(slot.word.load()) == PreparePhase::posted;
+    const uint64_t end = is_held ? wal_frame_offset(slot.last_frame + 1, slot.page_bytes)
+                                 : wal_frame_offset(now->max_frame + 1, now->page_bytes);
+    const bool is_same_wal = now->salt == WalSalt{state.known.wal.salt1, state.known.wal.salt2};
+    const uint64_t captured = is_same_wal ? state.wal_bytes() : 0;
+    return end > captured + kLongCaptureBytes || end > kLongWriteBackBytes;
 }
 
 // True if any process has failed to sync the present WAL. Records this engine's failures first.

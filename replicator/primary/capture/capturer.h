@@ -122,6 +122,8 @@ class Capturer {
     bool needs_polling() const;
     // True if a transaction is being written. The engine may get no notice when it becomes visible.
     bool commit_has_begun();
+    // True if the next poll() and maintain_wal() may have many bytes to copy, write back or cut.
+    bool may_take_long() const;
     // True if everything that the last look found is in the log, also a held-back commit.
     bool took_all() const;
     bool took_visible() const;  // the same for visible commits only
