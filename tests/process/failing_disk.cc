@@ -10,6 +10,8 @@
 //   With $TANIST_SYNCS_FAIL that fdatasync fails.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
+//   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
+//   with 0 each one does. The names are open (EMFILE), read and stat (EIO).
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -17,8 +19,10 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <csignal>
+#include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
@@ -52,8 +56,17 @@ bool has_bad_block(int fd, off_t offset, size_t count) {
            static_cast<size_t>(bad - offset) < count;
 }
 
-int fail() {
-    errno = EIO;
+bool is_chosen(const std::string& call) {
+    static std::atomic<int> matches = 0;
+    const char* order = std::getenv("TANIST_CALL_FAILS");
+    const std::string target = order == nullptr ? "" : target_of(order);
+    if (::fnmatch(target.c_str() + (target.find(' ') + 1), call.c_str(), 0) != 0) return false;
+    if (const int nth = std::stoi(target); nth != 0 && ++matches != nth) return false;
+    return ::symlink(call.c_str(), (std::string(order) + ".seen").c_str()) == 0 || errno == EEXIST;
+}
+
+int fail(int reason = EIO) {
+    errno = reason;
     return -1;
 }
 
@@ -84,7 +97,8 @@ extern "C" ssize_t pread64(int fd, void* out, size_t count, off_t offset) {
 }
 
 extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
-    if (is_ordered("TANIST_READS_FAIL", path_of(fd))) return fail();
+    const std::string path = path_of(fd);
+    if (is_ordered("TANIST_READS_FAIL", path) || is_chosen("read:" + path)) return fail();
     return pread64(fd, out, count, offset);
 }
 
@@ -103,7 +117,18 @@ extern "C" int remove(const char* path) noexcept {
     return real(remove, "remove")(path);
 }
 
+extern "C" int openat(int directory, const char* name, int flags, ...) {
+    va_list more;
+    va_start(more, flags);
+    const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(more, mode_t) : 0;
+    va_end(more);
+    const std::string above = directory == AT_FDCWD ? "" : path_of(directory) + "/";
+    if (is_chosen("open:" + above + name)) return fail(EMFILE);
+    return real(openat, "openat")(directory, name, flags, mode);
+}
+
 extern "C" int stat(const char* path, struct stat* out) noexcept {
+    if (is_chosen(std::string("stat:") + path)) return fail();
     return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
 }
 

@@ -1,0 +1,151 @@
+"""A system call fails for a moment. Its error must not count as "absent", "empty" or "the end"."""
+import archive_cases
+from bad_block_cases import says, spoil
+from groups import *
+from sync_cases import A, B, set_up, start
+from waiting_cases import three_nodes
+
+SEGMENTS = '*/log/0*'
+MANY_SEGMENTS = 'INSERT INTO ballast VALUES(randomblob(600000));' * 5 + 'SELECT tanist_position()'
+
+
+def each_failure(pattern):
+    """In the first round the first matching call fails, then the second, and so on."""
+    for nth in itertools.count(1):
+        os.symlink(f'{nth} {pattern}', 'fails')
+        yield nth
+        os.remove('fails')
+        if not os.path.lexists('fails.seen'):
+            assert nth > 1
+            return
+        os.remove('fails.seen')
+
+
+def start_failing(lab, node, *options):
+    """If the daemon gives up, it is started again, as by a service manager."""
+    with lab.failing_disk(CALL_FAILS='fails'), contextlib.suppress(AssertionError):
+        return start(lab, node, *options)
+    lab.processes[-1].wait(), start(lab, node, *options)
+
+
+def needs_no_sync(lab):
+    return eventually(lambda: lab.must('status', B).get('data')) == 'whole'
+
+
+def fail_at_first_segment():
+    os.symlink('0 open:*' + min(glob.glob(A + '-tanist/log/0*')), 'fails')
+
+
+@case
+def a_failed_call_shows_no_refused_commit_on_a_replica(lab):
+    three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1), lab.kill('c'), (end := lab.must('status', B)['log']['durable'])
+    beside(lab.program, A, "PRAGMA tanist_ack='durable:2'; PRAGMA tanist_ack_timeout='1h'; INSERT INTO t VALUES(2)")
+    eventually(lambda: lab.must('status', B)['log']['durable'] > end), lab.stop('b'), lab.processes[-1].kill(), lab.kill('a')
+    for _ in each_failure(SEGMENTS):
+        start_failing(lab, 'b'), lab.stop('b')
+        assert values(B) == [0, 1]
+
+
+@case
+def a_failed_call_leaves_a_replica_whole_after_a_boot(lab):
+    lab.own_machine('b'), create(A), set_up(lab)
+    for nth in each_failure(SEGMENTS):
+        insert(db := lab.waiting(A, 'applied:1'), nth), insert(db, nth), lab.kill('b', 'a'), run(B, 'PRAGMA wal_checkpoint')
+        subprocess.run(['sync', '-f', 'b']), lab.cut_power('b'), start_failing(lab, 'b')
+        assert needs_no_sync(lab) and values(B) == values(A)
+        lab.stop('b'), start(lab, 'b'), start(lab, 'a')
+
+
+@case
+def a_failed_call_does_not_end_the_lag_of_a_replica(lab):
+    create(A), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1), lab.stop('b'), start(lab, 'b', '--apply-delay', '1h')
+    insert(lab.waiting(A), 2), lab.kill('a')
+    for _ in each_failure(SEGMENTS):
+        lab.stop('b'), start_failing(lab, 'b', '--apply-delay', '1h')
+        assert needs_no_sync(lab)
+
+
+def finishes_killed_sync(lab, link, path, call):
+    create(A, 1), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2), db.close(), lab.stop('a'), lab.stop('b')
+    with lab.failing_disk(**{link: 'stop'}):
+        start(lab, 'b'), os.symlink(path, 'stop')
+    run(A, 'INSERT INTO t VALUES(3)'), start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen')), lab.kill('a', 'b')
+    os.symlink(call, 'fails'), start_failing(lab, 'b'), lab.fail_over(new=B), shows(B, 1, 2, 3)
+    assert os.path.lexists('fails.seen')
+
+
+@case
+def a_failed_call_does_not_delete_the_log_of_an_installed_sync(lab):
+    finishes_killed_sync(lab, 'RENAMES_STOP', SEGMENTS, '0 stat:*/base/install')
+
+
+@case
+def a_failed_call_does_not_give_up_a_half_installed_sync(lab):
+    finishes_killed_sync(lab, 'WRITES_HANG', B + '-wal', '2 open:*/base/meta')
+
+
+@case
+def a_failed_call_does_not_delete_the_pages_of_a_half_installed_sync(lab):
+    finishes_killed_sync(lab, 'WRITES_HANG', B + '-wal', '3 open:*/base/meta')
+
+
+@case
+def a_failed_call_hides_no_damage_of_a_log(lab):
+    create(A), set_up(lab), insert(lab.waiting(A), 'confirmed'), lab.stop('b')
+    (segment := pathlib.Path(max(glob.glob(B + '-tanist/log/0*')))).write_bytes(segment.read_bytes().replace(b'confirmed', b'different'))
+    for _ in each_failure(SEGMENTS):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            assert 'error' in lab.tanist('log', 'verify', B)
+
+
+@case
+def a_failed_call_leaves_no_gap_in_the_archive(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create(A), lab.must('init', A), archive_cases.start(lab, 'a', '--log-segment-bytes', '1MiB'), lab.wait_archived(A)
+    os.chmod('archive', 0o777), insert(db := lab.connect(A), 1), (position := db.execute('SELECT tanist_position()').fetchone()[0])
+    db.executescript(MANY_SEGMENTS)
+    says(lab, A, 'chmod go-w'), fail_at_first_segment(), os.chmod('archive', 0o700)
+    eventually(lambda: 'Too many open' in lab.problems(A) or lab.must('status', A)['archive']['lost'])
+    os.remove('fails'), lab.wait_archived(A)
+    assert archive_cases.restored(lab, '--to-position', position) == [1]
+
+
+def restore_primary_behind_its_replica(lab):
+    create(A), set_up(lab), insert(db := lab.waiting(A), 1), db.close(), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old'])
+    start(lab, 'a'), insert(db := lab.waiting(A, 'applied:1'), 2), db.close(), lab.stop('a'), lab.stop('b')
+    subprocess.run(f'rm -rf {A}-tanist/* {A}-wal {A}-shm && cp -a old/. a', shell=True, check=True)
+    with lab.failing_disk(CALL_FAILS='fails'):
+        start(lab, 'a', '--log-segment-bytes', '1MiB')
+    lab.program(A, 'INSERT INTO t VALUES(7);' * 3 + MANY_SEGMENTS)
+
+
+@case
+def a_failed_call_lets_no_restored_primary_overwrite_its_replica(lab):
+    restore_primary_behind_its_replica(lab), fail_at_first_segment(), start(lab, 'b')
+    eventually(lambda: 'Too many open' in str(lab.must('status', A)['replicas']) or values(B) != [1, 2]), os.remove('fails')
+    assert values(B) == [1, 2]
+    eventually(lambda: lab.must('status', A)['role'] == 'fenced')
+
+
+@case
+def a_failed_call_lets_no_init_empty_the_replicas(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), os.truncate(A, 0), os.symlink('0 open:*/members', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'error' in lab.tanist('init', A) and os.path.getsize(A) == 0
+
+
+def remembers_difference(lab, call):
+    with lab.failing_disk(CALL_FAILS='fails', BAD_BLOCK='bad'):
+        create(A, 1, megabytes=1), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2)
+    spoil(B, 409600), os.symlink(f'0 {call}:*/b/*/differs*', 'fails'), lab.tanist('verify', A)
+    insert(db, 3), os.remove('fails'), says(lab, B, 'differs from its primary')
+
+
+@case
+def a_failed_call_of_stat_does_not_hide_that_a_replica_differs(lab):
+    remembers_difference(lab, 'stat')
+
+
+@case
+def a_failed_call_of_open_does_not_hide_that_a_replica_differs(lab):
+    remembers_difference(lab, 'open')
