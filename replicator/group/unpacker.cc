@@ -17,6 +17,7 @@ constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
 constexpr Nanos kRescanEvery = 60s;
 constexpr size_t kLongWorkMax = 2;  // so that one huge file holds up no other large change
+constexpr size_t kDeletionsAtOnce = 32;
 constexpr Nanos kLongWorkPoll = 5ms;
 constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
@@ -31,6 +32,16 @@ bool has_readers_of_lost_wal(const std::string& path, std::optional<UsersOfRemov
     if (!index || index->born_ns >= wal->born_ns) return false;
     if (!users) users = UsersOfRemovedWals::find();
     return !users->refuse(path);
+}
+
+// Runs on a thread of its own, so it needs its own connection to the pack.
+Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCopy& copy,
+                              Nanos for_readers) {
+    copy.write_back(UINT64_MAX);
+    if (copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
+    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
+    TANIST_TRY(pack->begin_read());
+    return copy.update(*pack, UINT64_MAX);
 }
 
 }  // namespace
@@ -81,8 +92,7 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
 Nanos Unpacker::until_due() const {
     const Instant now = boot_now();
     Instant due = open_.empty() ? now + 1s : close_due_;
-    // A deletion is long work that takes about a millisecond.
-    const Instant poll = now + std::min(kLongWorkPoll, now - long_work_began_ + 500us);
+    const Instant poll = now + kLongWorkPoll;
     for (const auto& [name, behind] : behind_)
         due = std::min(due, behind.is_long ? std::max(behind.due, poll) : behind.due);
     if (!backlog_.empty() || !next_backlog_.empty() || !uncompared_.empty()) due = now;
@@ -251,13 +261,13 @@ std::vector<std::string> Unpacker::find_due(bool gives_way, bool does_all) const
     std::vector<Entry> due, for_threads;
     for (const auto& entry : behind_) {
         const auto& [name, behind] = entry;
-        if (behind.due <= now && behind.gives_way() == gives_way && !long_work_.contains(name))
+        if (behind.due <= now && behind.gives_way() == gives_way && !behind.has_thread)
             (behind.is_long && !does_all ? for_threads : due).push_back(&entry);
     }
     std::vector<std::string> names;
     // A large commit must not wait for a thread behind thousands of deletions.
     bool commit_has_thread = std::ranges::any_of(
-        long_work_, [this](const auto& one) { return behind_.at(one.first).has_commits; });
+        long_work_, [this](const auto& one) { return behind_.at(one.names[0]).has_commits; });
     while (!for_threads.empty() && long_work_.size() + names.size() < kLongWorkMax) {
         const auto next = std::ranges::min_element(for_threads, {}, [&](Entry one) {
             return std::pair(commit_has_thread || !one->second.has_commits, one->second.due);
@@ -276,6 +286,7 @@ Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_mo
     const Instant now = boot_now();
     for (const std::string& name : find_due(gives_way, does_all)) {
         Behind& behind = behind_.at(name);
+        if (behind.has_thread) continue;
         // Without a free thread the file's commits go on, and its WAL grows.
         if (!behind.is_long && long_work_.size() < kLongWorkMax)
             behind.is_long = copy_of(name).has_long_write_back(bytes_max);
@@ -288,7 +299,7 @@ Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_mo
             if (open_.size() > open_most) copy.avoid_connection();
             updated(name, copy.update(*pack_, bytes_max));
         } else {
-            begin_long_work(name);
+            begin_long_work(batch_from(name));
         }
         TANIST_TRY(reopen_failed_pack());
         if (!does_all && boot_now() - now > kUnpackLongest) break;
@@ -418,34 +429,53 @@ void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
     }
 }
 
-void Unpacker::begin_long_work(const std::string& name) {
-    auto outcome = run_in_background(
-        [this, &copy = copy_of(name), for_readers = for_readers_]() -> Result<bool> {
-            copy.write_back(UINT64_MAX);
-            if (copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
-            const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
-            TANIST_TRY(pack->begin_read());
-            return copy.update(*pack, UINT64_MAX);
-        });
-    if (!outcome.valid()) return updated(name, needs_thread(name));
-    long_work_[name] = {seen_, std::move(outcome)};
-    long_work_began_ = boot_now();
+// A deletion only waits for one sync, and each round looks at all files that are behind. So the
+// deletions of neighbours share a thread.
+std::vector<std::string> Unpacker::batch_from(const std::string& name) {
+    std::vector<std::string> names;
+    for (auto next = behind_.find(name); next != behind_.end() && names.size() < kDeletionsAtOnce;
+         ++next) {
+        const Behind& behind = next->second;
+        if (!behind.is_long || behind.has_thread || behind.failing_since.ns != 0) break;
+        const auto packed = pack_->find(next->first);
+        if (!packed) failure_ = packed.error();  // for reopen_failed_pack()
+        if (!packed || *packed) break;
+        names.push_back(next->first);
+    }
+    return names.empty() ? std::vector{name} : names;
+}
+
+void Unpacker::begin_long_work(std::vector<std::string> names) {
+    std::vector<FileCopy*> copies;
+    for (const std::string& name : names) copies.push_back(&copy_of(name));
+    auto outcomes = run_in_background([this, copies, for_readers = for_readers_] {
+        std::vector<Result<bool>> each;
+        for (FileCopy* copy : copies)
+            each.push_back(update_at_length(api_, layout_, *copy, for_readers));
+        return each;
+    });
+    if (!outcomes.valid()) return updated(names[0], needs_thread(names[0]));
+    for (const std::string& name : names) behind_.at(name).has_thread = true;
+    long_work_.push_back({seen_, std::move(names), std::move(outcomes)});
 }
 
 void Unpacker::end_long_work(Wait wait) {
-    for (auto next = long_work_.begin(); next != long_work_.end();) {
-        if (wait == Wait::no && is_running(next->second.outcome)) {
-            ++next;
+    for (auto work = long_work_.begin(); work != long_work_.end();) {
+        if (wait == Wait::no && is_running(work->outcomes)) {
+            ++work;
             continue;
         }
-        const auto ended = long_work_.extract(next++);
-        const Result<bool> outcome = ended.mapped().outcome.get();
-        updated(ended.key(), outcome);
-        // The pack may have gone on.
-        if (!outcome || !*outcome) continue;
-        Behind& again = touch(ended.key());
-        again.shown = ended.mapped().began;
-        again.has_commits = true;
+        const std::vector<Result<bool>> outcomes = work->outcomes.get();
+        for (size_t i = 0; i < outcomes.size(); ++i) {
+            const std::string& name = work->names[i];
+            behind_.at(name).has_thread = false;
+            updated(name, outcomes[i]);
+            if (!outcomes[i] || !*outcomes[i]) continue;
+            Behind& again = touch(name);  // the pack may have gone on
+            again.shown = work->began;
+            again.has_commits = true;
+        }
+        work = long_work_.erase(work);
     }
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <future>
+#include <list>
 
 #include "replicator/group/file_copy.h"
 #include "replicator/shm/control_block.h"
@@ -39,6 +40,7 @@ class Unpacker {
         Instant failing_since;  // zero: it has not failed
         bool is_long = false;
         bool waits_for_readers = false;
+        bool has_thread = false;   // its FileCopy belongs to a LongWork
         bool has_commits = false;  // false: the file is only new, renamed, deleted or suspected
     };
     struct Open {
@@ -48,7 +50,8 @@ class Unpacker {
 
     struct LongWork {
         Lsn began;
-        std::future<Result<bool>> outcome;
+        std::vector<std::string> names;
+        std::future<std::vector<Result<bool>>> outcomes;  // one for each name
     };
     enum class Wait { no, yes };
 
@@ -69,7 +72,8 @@ class Unpacker {
     void rename(const Pack::Change& change);
     FileCopy& copy_of(const std::string& name);
     void updated(const std::string& name, const Result<bool>& outcome);
-    void begin_long_work(const std::string& name);
+    std::vector<std::string> batch_from(const std::string& name);
+    void begin_long_work(std::vector<std::string> names);
     void end_long_work(Wait wait);
     bool is_slow_to_close(const std::string& name) const;
     void close(const std::string& name);
@@ -105,8 +109,7 @@ class Unpacker {
     Nanos for_readers_{0};
     Instant scan_due_;
     Instant close_due_;
-    Instant long_work_began_;                    // the newest
-    std::map<std::string, LongWork> long_work_;  // each one's FileCopy belongs to its thread
+    std::list<LongWork> long_work_;
 };
 
 }  // namespace tanist
