@@ -1,9 +1,11 @@
 """Something happens to a crowd of small databases at once, and the commits of another one pass them."""
+import concurrent.futures
 import multiprocessing
 import resource
 import shutil
 import signal
 import statistics
+import threading
 
 from groups import *
 from long_cases import logged, narrow_group, relay
@@ -151,3 +153,30 @@ def a_crowd_of_writers_polls_less_while_it_waits_for_the_packer(lab):
 @case
 def a_crowd_of_writers_polls_less_while_it_waits_for_a_replica(lab):
     assert sleeps_beside_frozen(lab, 'b') < 80
+
+
+def sleeps_of_threads(lab, node, sql, obstacle, threads=100):
+    """Each thread repeats the statement until that fails. Returns how often the median one has slept in that last try."""
+    def repeat(number):
+        (db := lab.waiting(f'{node}/{number}.db', 'async', '5s')).executescript('PRAGMA synchronous=OFF; SELECT * FROM t'), ready.wait(), ready.wait()
+        while True:
+            before = resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw
+            if failure(db, sql):
+                return resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw - before
+    ready = threading.Barrier(threads + 1, timeout=120)
+    with concurrent.futures.ThreadPoolExecutor(threads) as pool:
+        sleeps = pool.map(repeat, range(threads))
+        ready.wait(), obstacle(), ready.wait()
+        return statistics.median(sleeps)
+
+
+@case
+def a_crowd_of_readers_polls_less_while_it_waits_for_a_position(lab):
+    crowd('a', 100), lab.cluster()
+    assert sleeps_of_threads(lab, 'b', "PRAGMA tanist_wait='1:999'", lambda: None) < 180
+
+
+@case
+def a_crowd_of_writers_polls_less_while_it_waits_for_the_lease(lab):
+    crowd('a', 100), lab.cluster('abw', '--failover', 'automatic'), lab.leader()
+    assert sleeps_of_threads(lab, 'a', 'INSERT INTO t VALUES(1)', lambda: lab.kill('b', 'w')) < 100
