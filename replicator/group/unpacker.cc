@@ -450,8 +450,11 @@ void Unpacker::begin_long_work(std::vector<std::string> names) {
     for (const std::string& name : names) copies.push_back(&copy_of(name));
     auto outcomes = run_in_background([this, copies, for_readers = for_readers_] {
         std::vector<Result<bool>> each;
-        for (FileCopy* copy : copies)
+        const Instant end = boot_now() + kUnpackLongest;
+        for (FileCopy* copy : copies) {
             each.push_back(update_at_length(api_, layout_, *copy, for_readers));
+            if (boot_now() >= end) break;  // a new database may need one of these names
+        }
         return each;
     });
     if (!outcomes.valid()) return updated(names[0], needs_thread(names[0]));
@@ -466,9 +469,9 @@ void Unpacker::end_long_work(Wait wait) {
             continue;
         }
         const std::vector<Result<bool>> outcomes = work->outcomes.get();
+        for (const std::string& name : work->names) behind_.at(name).has_thread = false;
         for (size_t i = 0; i < outcomes.size(); ++i) {
             const std::string& name = work->names[i];
-            behind_.at(name).has_thread = false;
             updated(name, outcomes[i]);
             if (!outcomes[i] || !*outcomes[i]) continue;
             Behind& again = touch(name);  // the pack may have gone on

@@ -51,7 +51,7 @@ class Unpacker {
     struct LongWork {
         Lsn began;
         std::vector<std::string> names;
-        std::future<std::vector<Result<bool>>> outcomes;  // one for each name
+        std::future<std::vector<Result<bool>>> outcomes;  // of the first names
     };
     enum class Wait { no, yes };
 

@@ -180,3 +180,14 @@ def a_crowd_of_readers_polls_less_while_it_waits_for_a_position(lab):
 def a_crowd_of_writers_polls_less_while_it_waits_for_the_lease(lab):
     crowd('a', 100), lab.cluster('abw', '--failover', 'automatic'), lab.leader()
     assert sleeps_of_threads(lab, 'a', 'INSERT INTO t VALUES(1)', lambda: lab.kill('b', 'w')) < 100
+
+
+@case
+def a_slow_deletion_does_not_keep_the_name_of_the_one_before(lab):
+    paths = crowd('a', 2)
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create('a/x.db'), lab.cluster(), lab.stop('b'), [os.remove(path) for path in paths]
+        eventually(lambda: lab.databases('a')['removed'] == 2), os.symlink('b/0.db', 'hang'), lab.start('b')
+    eventually(lambda: os.path.exists('hang.seen')), create('a/0.db', 7, megabytes=2), insert(lab.waiting('a/0.db'), 8)
+    os.symlink('b/1.db', 'next'), os.rename('next', 'hang')
+    shows('b/0.db', 7, 8)
