@@ -164,7 +164,8 @@ Status order_degrade(const Control& control) {
     if (is_order_needless(control, following, boot_now()))
         return refused("enough replicas follow for every ack in use, so nothing needs a degrade");
     if (!control->order.exchange({.counts = following, .given = 1}).given) ++control->degradations;
-    control.bump_acks(true);
+    control->ack_tick.fetch_add(1);
+    futex_wake_all(&control->ack_tick);  // also the commits that wait for the packer
     return ok_status();
 }
 
