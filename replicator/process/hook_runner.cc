@@ -29,7 +29,8 @@ void HookRunner::run() {
         const auto posted = posted_.wait(1s);
         for (const auto& [facts, primacy] : posted) {
             if (facts.event == HookEvent::promote && primacy != primacy_.load())
-                note(NoteLevel::warning, "on_promote is skipped, because that role has ended");
+                note(NoteLevel::warning, "on_promote is skipped, because that role has ended",
+                     {{"lost_commits", std::to_string(facts.lost_commits)}});
             else
                 run_one(facts);
         }
