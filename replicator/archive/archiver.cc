@@ -311,7 +311,8 @@ Status Archiver::skip_to_end(LogReader& reader, Lsn archived) {
          {{"database", options_.db},
           {"records", std::to_string(first.value) + " to " + std::to_string(before.value)},
           {"reason",
-           "one of them was damaged, or log_bytes_max dropped it before it was archived"}});
+           "this node's log lacks one of them: it was damaged, log_bytes_max dropped it, or this "
+           "node got it by a sync"}});
     const Lock lock(mutex_);
     lost_ += before.value - first.value + 1;
     return ok_status();
