@@ -9,6 +9,7 @@ namespace {
 constexpr Nanos kSilentAfter = 5s;
 // A large commit, or a checkpoint, takes its time.
 constexpr Nanos kStalledAfter = 20s;
+constexpr uint64_t kLongWalBytes = 256u << 20;
 
 std::string process_of(const Control& control) {
     return "process " + std::to_string(control->engine_pid.load());
@@ -28,6 +29,15 @@ std::string why_unshipped(const Control& control, Instant now) {
            "; look at the disk of its log, or restart it";
 }
 
+// Work that takes as long as its bytes need, and has no heartbeat. "": none is likely.
+std::string long_work(const Control& control, const Layout& layout, Role role) {
+    if (static_cast<EngineState>(control->engine_state.load()) == EngineState::none)
+        return "saving diverged commits, or changing its role";
+    const Result<FileStat> wal = stat_path(layout.db + "-wal");
+    if (role == Role::replica || !wal || wal->bytes < kLongWalBytes) return "";
+    return "copying a WAL of " + std::to_string(wal->bytes >> 20) + " MiB";
+}
+
 }  // namespace
 
 std::string why_starting(uint32_t process) {
@@ -36,17 +46,23 @@ std::string why_starting(uint32_t process) {
            "the database locked (`fuser` names it)";
 }
 
-std::string why_silent(const Control& control, Role role) {
+std::string why_silent(const Control& control, const Layout& layout, Role role) {
     const uint32_t process = control->engine_pid.load();
     if (static_cast<EngineState>(control->engine_state.load()) == EngineState::starting)
         return why_starting(process);
     const Instant now = boot_now();
     const Nanos silence = now - Instant{control->engine_beat_ns.load()};
     if (silence < kSilentAfter) return role == Role::primary ? why_unshipped(control, now) : "";
-    const std::string stands =
-        process_of(control) + " has done" + nothing_for(silence) + ": it is stopped, or it hangs; ";
     const std::string remedy =
         "`kill -CONT " + std::to_string(process) + "` lets a stopped one go on";
+    if (const std::string work = long_work(control, layout, role); !work.empty()) {
+        return process_of(control) + " has reported" + nothing_for(silence) +
+               ", and replication waits; it may be " + work +
+               ", which a restart begins anew; if its disk is idle, it is stopped or hangs; " +
+               remedy;
+    }
+    const std::string stands =
+        process_of(control) + " has done" + nothing_for(silence) + ": it is stopped, or it hangs; ";
     if (role == Role::replica)
         return "the daemon, " + stands + "this replica stays as it is; " + remedy;
     return "the engine, " + stands +
@@ -66,7 +82,6 @@ std::string why_stalled(const Control& control) {
 }
 
 std::string describe_long_wal(const Layout& layout) {
-    constexpr uint64_t kLongWalBytes = 256u << 20;
     const Result<FileStat> wal = stat_path(layout.db + "-wal");
     if (layout.is_group() || !wal || wal->bytes < kLongWalBytes) return "";
     return layout.db + "-wal takes " + std::to_string(wal->bytes >> 20) +

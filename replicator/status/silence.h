@@ -12,7 +12,7 @@ namespace tanist {
 // `process`: 0 if it is not known.
 std::string why_starting(uint32_t process);
 // A thread that publishes the status is silent, so the status may be out of date.
-std::string why_silent(const Control& control, Role role);
+std::string why_silent(const Control& control, const Layout& layout, Role role);
 // A replica answers, but its log or its database does not advance.
 std::string why_stalled(const Control& control);
 // The replica of a single database may be unable to restart its WAL (apply/restart_wait.h).

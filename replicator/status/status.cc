@@ -474,7 +474,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         begins && process == control->engine_pid.load() && !control.problem().empty();
     const std::string silence = cannot_begin ? control.problem()
                                 : begins     ? why_starting(process)
-                                : live       ? why_silent(control, role)
+                                : live       ? why_silent(control, layout, role)
                                              : "";
     json["engine"] = {{"pid", process == 0 ? Json() : Json(process)},
                       {"alive", live},

@@ -130,3 +130,19 @@ def a_long_capture_of_a_waiting_commit_stops_no_heartbeat(lab):
 @case
 def a_long_write_back_of_a_waiting_commit_stops_no_heartbeat(lab):
     replica_hears_primary_during(lab, 'WRITES_HANG', A, 70)
+
+
+@case
+def a_long_wal_is_named_if_the_engine_is_silent(lab):
+    create(A), set_up(lab), insert(db := lab.waiting(A), 1)
+    with lab.hanging_thread('a', 'capture'):
+        os.truncate(A + '-wal', 300 << 20), eventually(lambda: 'may be copying a WAL of 300 MiB' in lab.problems(A))
+
+
+@case
+def a_long_save_of_diverged_commits_is_named(lab):
+    create(A), set_up(lab), lab.kill('b'), insert(db := lab.connect(A), 1), db.close(), lab.stop('a')
+    start(lab, 'b'), lab.fail_over(new=B), os.symlink('/diverged/*', 'hang')
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        start(lab, 'a')
+    eventually(lambda: 'may be saving diverged commits' in lab.problems(A)), os.remove('hang'), shows(A)
