@@ -512,12 +512,18 @@ bool Log::was_removed() const {
 
 Lsn Log::last_segment_first() const { return state_->segments.back().first(); }
 
+void Log::set_awaited(Lsn lsn) { state_->awaited = lsn; }
+
 Lsn Log::excess_end() const {
-    const auto& segments = state_->segments;
-    uint64_t held = segments.back().counted_bytes();
-    for (size_t i = segments.size() - 1; i > 0; --i) {
-        held += segments[i - 1].counted_bytes();
-        if (held > state_->options.bytes_max) return segments[i].previous.position.lsn;
+    const State& s = *state_;
+    uint64_t held = 0, exempt = 0;
+    for (size_t i = s.segments.size(); i-- > 0;) {
+        const bool is_last = i + 1 == s.segments.size();
+        const Lsn end = (is_last ? s.finished : s.segments[i + 1].previous).position.lsn;
+        const uint64_t bytes = s.segments[i].counted_bytes();
+        held += bytes;
+        if (bytes > s.options.segment_bytes && end >= s.awaited) exempt = std::max(exempt, bytes);
+        if (!is_last && held - exempt > s.options.bytes_max) return end;
     }
     return Lsn(0);
 }

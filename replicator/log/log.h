@@ -177,6 +177,9 @@ class Log {
                        Instant until = {INT64_MAX});
     // The last record that retain() must drop to meet bytes_max. Zero: none.
     Lsn excess_end() const;
+    // A copy is taking the records from `lsn` on. If some are larger than a segment, the largest
+    // does not count against bytes_max. Otherwise one commit could outrun every copy.
+    void set_awaited(Lsn lsn);
     // The LSN at which the last segment begins.
     Lsn last_segment_first() const;
     // Whether another program has removed or replaced the file that records are appended to, or has

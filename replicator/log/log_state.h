@@ -74,6 +74,7 @@ struct Log::State {
     Lsn durable;              // the next mark's value: records up to here are on the disk
     Lsn head_durable;         // first LSN of the last segment whose head and name are durable
     bool sync_begun = false;  // a LogSync is under way
+    Lsn awaited{UINT64_MAX};  // see Log::set_awaited()
     std::optional<RecordHeader> last;
     LogPoint finished;  // the position of `last`, or base
 

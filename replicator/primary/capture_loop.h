@@ -56,6 +56,7 @@ struct CaptureView {
     std::atomic<uint64_t> log_bytes{0};   // running total of record bytes appended
     std::atomic<uint64_t> needed_lsn{0};  // set by the ship thread: retention keeps it; 0: unknown
     std::atomic<uint64_t> verifier_lsn{UINT64_MAX};  // the same for the verifier
+    std::atomic<uint64_t> awaited_lsn{UINT64_MAX};   // the same for connected replicas alone
     std::atomic<int64_t> last_commit_ns{0};
     std::atomic<uint64_t> barriers_done{0};
     // At the last barrier, another file was copied over the open database. Its GAP may come later.
@@ -78,6 +79,7 @@ class CaptureLoop {
     // See failover::LogState. Any thread; never waits. Read the log's end afterwards.
     bool log_lacks_commits() const;
     void set_needed(Lsn lsn) { view_.needed_lsn.store(lsn.value, std::memory_order_relaxed); }
+    void set_awaited(Lsn lsn) { view_.awaited_lsn.store(lsn.value, std::memory_order_relaxed); }
     // The verifier needs the log from here on, too.
     void set_verifier_needs(Lsn lsn) { view_.verifier_lsn.store(lsn.value); }
     // The log has everything that is visible at this call once barrier_passed(number) is true.
@@ -166,7 +168,7 @@ class CaptureLoop {
     void raise_wal_floor();
     Status drop_damage(Lsn needed);
     bool make_wal_durable();
-    Lsn needed_by_copies() const;
+    Lsn needed_here() const;
 
     const SqliteApi& api_;
     CaptureLoopOptions options_;

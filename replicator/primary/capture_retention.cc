@@ -9,10 +9,13 @@
 namespace tanist {
 
 Status CaptureLoop::retain() {
-    const Lsn needed = needed_by_copies();
+    const Lsn here = needed_here();
+    const Lsn needed = std::min(here, Lsn{view_.needed_lsn.load()});
+    const Lsn awaited = std::min(here, Lsn{view_.awaited_lsn.load()});
     const Lsn floor = std::max(wal_floor_.needed(), Lsn(1));
     // On a full disk, commits wait for the room.
     const Instant until = capture_fails_ ? Instant{INT64_MAX} : boot_now() + kRetainLongest;
+    log_.set_awaited(capture_fails_ ? Lsn(UINT64_MAX) : awaited);
     TANIST_TRY(log_.retain(std::min(needed, floor), options_.settings.segment_bytes() * 4,
                            Lsn(floor.value - 1), until));
     if (log_.excess_end() >= floor) raise_wal_floor();
@@ -51,9 +54,9 @@ bool CaptureLoop::make_wal_durable() {
     return false;
 }
 
-// The oldest record that a replica, the verifier or an archive needs. Zero: unknown.
-Lsn CaptureLoop::needed_by_copies() const {
-    Lsn here = std::min(Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()});
+// The oldest record that the verifier or an archive needs. Zero: unknown.
+Lsn CaptureLoop::needed_here() const {
+    Lsn here{view_.verifier_lsn.load()};
     if (options_.settings.archive.location) here = std::min(here, options_.archiver_needs());
     return options_.archive == nullptr ? here : std::min(here, options_.archive->needs());
 }

@@ -38,7 +38,7 @@ void ShipLoop::publish_views() {
     const bool is_final = capture_has_stopped_.load();
     const LogView log = log_view();
     const Lsn end = log.end.position.lsn;
-    Lsn needed = end;
+    Lsn needed = end, awaited(UINT64_MAX);
     bool shipped = true;
     bool served = true;
     bool present_served = true;
@@ -58,6 +58,7 @@ void ShipLoop::publish_views() {
         const bool away_with_all = !streams && acks.point[peers_[i]->slot].durable >= end;
         if (behind && view.state != PeerState::syncing && !away_with_all) served = false;
         needed = std::min(needed, view.needs);
+        if (streams || view.state == PeerState::syncing) awaited = std::min(awaited, view.needs);
         late |= uint64_t{view.late} << i;
         const Lag lag = history_.behind(view.reached(), now);
         Peer& peer = *peers_[i];
@@ -88,6 +89,7 @@ void ShipLoop::publish_views() {
     rearm_when_caught_up(farthest);
     narrow_order(following, now, farthest);
     capture_.set_needed(needed);
+    capture_.set_awaited(awaited);
     shipped_to_.store(shipped ? end.value : 0);
     served_to_.store(served ? end.value : 0);
     present_served_to_.store(present_served ? end.value : 0);

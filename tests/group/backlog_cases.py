@@ -134,3 +134,29 @@ def a_backlog_stays_in_the_log_after_a_failed_sync_of_the_wal(lab):
         eventually(lambda: 'a sync of the WAL has failed' in str(lab.tanist('status', A)))
     lab.kill('a'), start(lab, 'a', *SMALL_LOG), eventually(lambda: 'a sync of the WAL has failed' in str(lab.must('status', A)))
     reader.commit(), eventually(lambda: not failure(reader, 'INSERT INTO t VALUES(1)') and lab.must('status', A)['log']['bytes'] < 2 << 20)
+
+
+def commit_more_than_the_limit(lab, db):
+    """Returns after several passes of the primary's retention. The first may only sync the WAL."""
+    db.execute('INSERT INTO ballast VALUES(randomblob(3000000))')
+    for value in range(5):
+        before = lab.must('status', A)['log']['bytes']
+        insert(db, value), eventually(lambda: (log := lab.must('status', A)['log'])['bytes'] != before and log['durable'] == log['end'])
+
+
+@case
+def a_commit_above_the_limit_stays_until_a_connected_replica_has_it(lab):
+    create(A), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b'), start(lab, 'a', *SMALL_LOG), insert(lab.waiting(A, 'applied:1'), 0)
+    with lab.hanging_thread('b', 'store'):
+        commit_more_than_the_limit(lab, db := lab.waiting(A, 'async'))
+        assert lab.must('status', A)['log']['bytes'] > 3000000
+    become_equal('a', 'b'), eventually(lambda: lab.must('status', A)['log']['bytes'] < 1 << 20)
+
+
+@case
+def a_commit_above_the_limit_stays_until_the_archive_has_it(lab):
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        create(A), lab.must('init', A), start(lab, 'a', *SMALL_LOG, '--archive', lab.folder + '/store'), lab.wait_archived(A)
+    os.symlink('/store/*', 'hang'), commit_more_than_the_limit(lab, db := lab.waiting(A, 'async')), os.remove('hang'), lab.wait_archived(A)
+    assert lab.must('status', A)['archive']['lost'] == 0
+    eventually(lambda: lab.must('status', A)['log']['bytes'] < 1 << 20)
