@@ -262,3 +262,13 @@ def archive_has_no_gap_after_a_switchover_to_a_replica_that_has_just_synced(lab)
     insert(db, 2), start(lab, 'b'), lab.add('a/x.db', 'b'), shows('b/x.db', 1, 2)
     eventually(lambda: lab.tanist('switchover', 'a/x.db', '--to', 'b') and lab.must('status', 'b/x.db')['role'] == 'primary')
     assert 'the archive lacks the last' in open('a.log').read() or restored(lab, '--to-position', position) == [1]  # the wait is bounded
+
+
+@case
+def archive_that_fails_does_not_prevent_a_switchover(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        set_up(lab, 'b')
+    os.symlink('/archive/*', 'fail'), insert(lab.waiting('a/x.db'), 1), eventually(lambda: os.path.exists('fail.seen'))
+    eventually(lambda: lab.tanist('switchover', 'a/x.db', '--to', 'b') and lab.must('status', 'b/x.db')['role'] == 'primary')
+    os.remove('fail'), lab.wait_archived('b/x.db')
+    assert restored(lab) == [1]
