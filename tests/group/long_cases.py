@@ -146,3 +146,20 @@ def a_long_save_of_diverged_commits_is_named(lab):
     with lab.failing_disk(OWN_WRITES_HANG='hang'):
         start(lab, 'a')
     eventually(lambda: 'may be saving diverged commits' in lab.problems(A)), os.remove('hang'), shows(A)
+
+
+def dirty_bytes(path):
+    cachestat, whole, counts = 451, (ctypes.c_uint64 * 2)(), (ctypes.c_uint64 * 5)()
+    with open(path) as file:
+        if LIBC.syscall(cachestat, file.fileno(), whole, counts, 0) != 0:
+            raise Skipped('it needs cachestat')
+    return counts[1] * os.sysconf('SC_PAGE_SIZE')
+
+
+@case
+def a_long_record_is_written_back_before_its_sync(lab):
+    with lab.failing_disk(LOG_SYNCS_HANG='hang'):
+        lab.own_machine('a'), create(A), lab.must('init', A), start(lab, 'a')
+    pathlib.Path('hang').touch(), lab.program(A, 'INSERT INTO ballast VALUES(zeroblob(50 << 20))')
+    eventually(lambda: lab.must('status', A)['log']['end'] > 1)
+    assert sum(map(dirty_bytes, glob.glob(A + '-tanist/log/*'))) < 25 << 20
