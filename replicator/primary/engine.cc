@@ -189,9 +189,8 @@ Status Engine::State::open(const SqliteApi& api) {
     log_wanted.sync_later = true;
     control->log_seal.store(log_wanted.seal ? LogSeal::sealed : LogSeal::plain);
     log = std::move(options.log);
-    if (!log || !log->pass_to_primary()) {
+    if (!log || !log->pass_to_primary())
         log = TANIST_TRY(Log::open(layout.log(), node.group, log_wanted));
-    }
     if (log->recovery().torn_bytes > 0)
         note(NoteLevel::warning, "the log's tail was torn and has been cut",
              {{"bytes", std::to_string(log->recovery().torn_bytes)},
@@ -210,11 +209,12 @@ Status Engine::State::open(const SqliteApi& api) {
 Status Engine::State::check_files() {
     if (!layout.is_group())
         TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
-    const Status has_wal = unless_following(refuse_removed_wal(layout, *log, control));
+    const Status found = refuse_removed_wal(layout, *log, control);
+    if (!found && found.error().code != Errc::corrupt) return found;
+    const Status has_wal = unless_following(found);
     // Writes and last closes would destroy the proof, so they wait as after a boot.
     if (!has_wal && !layout.is_group()) control->role.store(static_cast<uint32_t>(Role::unknown));
-    TANIST_TRY(has_wal);
-    return forget_misfit(layout);
+    return has_wal ? forget_misfit(layout) : has_wal;
 }
 
 // A database that has lost commits must not lead. But if a later primary exists, a sync repairs it.

@@ -24,10 +24,13 @@ Result<std::set<Pgno>> find_other_pages_of_file(
     const std::string& db, LogReader& log, Lsn last,
     const std::function<bool(const RecordHeader&)>& goes_on);
 
+// Runs a comparison, and repeats it after an error. What is absent or damaged both times proves
+// nothing, and must not stop every start. io: a file cannot be opened or examined just now.
+Result<bool> is_proved(const std::function<Result<bool>()>& compare);
+
 // corrupt: the file lacks a logged page. Layout::changed() then exists, so the extension's last
-// close writes nothing back. Only the pages that were logged last are compared. If anything cannot
-// be read, there is no error. Opens no connection, and other programs may use the database
-// meanwhile.
+// close writes nothing back. Only the pages that were logged last are compared. io: as is_proved().
+// Opens no connection, and other programs may use the database meanwhile.
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen);
 // Until this call, a refused file stays refused if a program writes it.
 Status forget_misfit(const Layout& layout);

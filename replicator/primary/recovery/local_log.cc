@@ -216,12 +216,12 @@ Lsn last_settled(const Log& log, const ControlBlock& control) {
 }
 
 // True if the last engine has seen this state of the file, and has logged every commit in it.
-bool is_as_last_seen(const Layout& layout, const FileStat& file, const Control& control) {
+Result<bool> is_as_last_seen(const Layout& layout, const FileStat& file, const Control& control) {
     const ControlPrimaryFile& seen = control->primary_file;
     const CapturedPoint end = control.captured();
     return file.inode == seen.inode && file.modified_ns == seen.modified_ns &&
            seen.salt1 == end.salt1 && seen.salt2 == end.salt2 && seen.backfilled <= end.frame &&
-           !path_exists(layout.changed());
+           !TANIST_TRY(is_there(layout.changed()));
 }
 
 // If the clock has gone back since the commit, a file with a past time may be a new one.
@@ -232,14 +232,40 @@ bool is_unchanged_since(const FileStat& file, const RecordHeader& commit) {
 }
 
 // True if the -wal is none of these WALs, and no restart has made it from one of them.
-bool has_other_wal(const Layout& layout, std::initializer_list<uint32_t> first_salts) {
+Result<bool> has_other_wal(const Layout& layout, std::initializer_list<uint32_t> first_salts) {
     uint8_t bytes[kWalHeaderBytes];
-    const Result<File> wal = File::open_unchecked(layout.db + "-wal", File::Mode::read);
-    if (!wal || !wal->read_exactly_at(0, bytes)) return false;
+    const File wal = TANIST_TRY(File::open_unchecked(layout.db + "-wal", File::Mode::read));
+    TANIST_TRY(wal.read_exactly_at(0, bytes));
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header && std::ranges::none_of(first_salts, [&](uint32_t salt1) {
                return header->salt.salt1 - salt1 <= kRestartsMax;
            });
+}
+
+// A checkpoint and a restore both change the file. The engine may not have seen the file since the
+// last checkpoint, so the time of the commit is a second test.
+Result<bool> has_lost_commits(const Layout& layout, Log& log, const Control& control) {
+    if (TANIST_TRY(was_left_at_log_end(layout, log))) return false;
+    const std::unique_ptr<LogReader> reader = log.reader();
+    // A pack holds no commit back, so its log tells this after a boot, too.
+    const Lsn end = layout.is_group() ? log.end().position.lsn : last_settled(log, *control);
+    const RecordHeader last = TANIST_TRY(find_last_change(*reader, end));
+    if (last.kind != RecordKind::commit) return false;
+    const FileStat file = TANIST_TRY(stat_path(layout.db));
+    const bool is_seen = TANIST_TRY(is_as_last_seen(layout, file, control));
+    const bool must_have_all =
+        TANIST_TRY(stat_if_there(layout.db + "-wal")).bytes <= 1
+            ? is_seen || is_unchanged_since(file, last)
+            : is_seen &&
+                  TANIST_TRY(has_other_wal(layout, {control.captured().salt1, last.wal.salt1}));
+    if (!must_have_all) return false;
+    const auto is_of_wal = [&](const RecordHeader& record) {
+        return same_wal(record, {last.wal.salt1, last.wal.salt2});
+    };
+    const auto lacking =
+        TANIST_TRY(find_other_pages_of_file(layout.db, *reader, last.lsn, is_of_wal));
+    // A program may have made a checkpoint meanwhile.
+    return !lacking.empty() && TANIST_TRY(stat_path(layout.db)).changed_ns == file.changed_ns;
 }
 
 // A GAP has no pages to compare. Its WAL was synced, so no power cut takes the frames before it.
@@ -373,31 +399,9 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
-// A checkpoint and a restore both change the file. The engine may not have seen the file since the
-// last checkpoint, so the time of the commit is a second test.
 Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control) {
     if (!layout.is_group() && !path_exists(layout.waited())) return ok_status();
-    if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
-        return ok_status();
-    const std::unique_ptr<LogReader> reader = log.reader();
-    // A pack holds no commit back, so its log tells this after a boot, too.
-    const Lsn end = layout.is_group() ? log.end().position.lsn : last_settled(log, *control);
-    const Result<RecordHeader> last = find_last_change(*reader, end);
-    const Result<FileStat> file = stat_path(layout.db);
-    if (!last || last->kind != RecordKind::commit || !file) return ok_status();
-    const bool is_seen = is_as_last_seen(layout, *file, control);
-    const bool must_have_all =
-        is_missing_or_empty(layout.db + "-wal")
-            ? is_seen || is_unchanged_since(*file, *last)
-            : is_seen && has_other_wal(layout, {control.captured().salt1, last->wal.salt1});
-    if (!must_have_all) return ok_status();
-    const auto lacking =
-        find_other_pages_of_file(layout.db, *reader, last->lsn, [&](const auto& record) {
-            return same_wal(record, {last->wal.salt1, last->wal.salt2});
-        });
-    // A program may have made a checkpoint meanwhile.
-    const Result<FileStat> after = stat_path(layout.db);
-    if (!lacking || lacking->empty() || !after || after->changed_ns != file->changed_ns)
+    if (!TANIST_TRY(is_proved([&] { return has_lost_commits(layout, log, control); })))
         return ok_status();
     if (layout.is_group()) {
         return corrupt(layout.db +

@@ -66,8 +66,8 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
                           std::span<const RecordHeader> more, std::span<const Bytes> payloads);
 
 // corrupt: the last committed record was in a WAL that somebody has removed, and commits have
-// waited for replicas. A sync would take it from them, too. If anything cannot be read, there is no
-// error. A pack is refused even if no commit has waited: only it shows what its files have lost.
+// waited for replicas. A sync would take it from them, too. io: as is_proved().
+// A pack is refused even if no commit has waited: only it shows what its files have lost.
 Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control);
 
 // corrupt: the log has a later epoch than the node file, so this node may be a replica by now.

@@ -60,7 +60,7 @@ Result<bool> lacks_logged_page(const std::string& db, Log& log) {
     std::set<Pgno> pages = TANIST_TRY(find_other_pages_of_file(db, *reader, last, is_recent));
     TANIST_TRY(remove_pages_of(wal, header, pages));
     return !pages.empty() && TANIST_TRY(read_wal_header(wal)).salt == header.salt &&
-           TANIST_TRY(wal.stat()).inode == inode_at(db + "-wal");
+           TANIST_TRY(wal.stat()).inode == TANIST_TRY(stat_path(db + "-wal")).inode;
 }
 
 // The last close of any program joins file and WAL, and removes the proof. So the refused file is
@@ -89,7 +89,7 @@ Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
     std::set<Pgno> compared, others;
     uint32_t db_pages = UINT32_MAX;
     for (Lsn lsn = last;; lsn = Lsn(lsn.value - 1)) {
-        const Result<RecordHeader> record = log.header_of(lsn);
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(lsn));
         if (!record || record->kind == RecordKind::gap) return others;
         if (!TANIST_TRY(log.takes_effect(*record))) continue;
         if (!goes_on(*record)) return others;
@@ -116,21 +116,28 @@ Result<std::set<Pgno>> find_other_pages_of_file(
     const auto read = [&](Pgno page, MutableBytes image) -> Status {
         std::ranges::fill(image, 0);
         const auto at = static_cast<off_t>(uint64_t{page.value - 1} * image.size());
-        if (::pread(file.fd(), image.data(), image.size(), at) < 0) return Error{Errc::io, {}};
-        return ok_status();
+        if (::pread(file.fd(), image.data(), image.size(), at) >= 0) return ok_status();
+        return corrupt("cannot read " + db);  // as at a bad sector
     };
     return find_other_pages(log, last, goes_on, read);
 }
 
+Result<bool> is_proved(const std::function<Result<bool>()>& compare) {
+    Result<bool> found = compare();
+    if (!found) found = compare();
+    return found || (found.error().code == Errc::io && !found.error().is_bad_read) ? found : false;
+}
+
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen) {
     const Result<FileStat> file = stat_path(layout.db);
+    if (!file && file.error().code != Errc::not_found) return file.error();
     if (!file || (file->inode == seen.inode && file->modified_ns == seen.modified_ns))
         return ok_status();
     TANIST_TRY(refuse_joined_file(layout, *file));
     // An engine has seen the restore, so the next one sets the WAL aside.
     const Result<Bytes> noted = read_if_there(layout.changed(), 4096);
     if (noted && std::ranges::any_of(*noted, std::identity())) return ok_status();
-    if (const Result<bool> lacks = lacks_logged_page(layout.db, log); !lacks || !*lacks)
+    if (!TANIST_TRY(is_proved([&] { return lacks_logged_page(layout.db, log); })))
         return ok_status();
     const Status kept = replace_file(layout.misfit(), encode_misfit(*file));
     const Result<File> changed = File::open(layout.changed(), File::Mode::create);
