@@ -124,6 +124,15 @@ void await_logged(const Site& site, const Member& member, Position end, PolledSt
     }
 }
 
+// A member that was not asked may know a living primary. But a bad block lasts, and must not keep
+// the last node from a forced promotion.
+void weigh_unasked(PromotionPlan& plan, std::span<const PolledStatus> answers) {
+    const Status asked = check_asked(answers);
+    if (asked) return;
+    (asked.error().is_bad_read ? plan.unsafe.emplace_back() : plan.impossible) =
+        asked.error().message;
+}
+
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
 bool may_write(const failover::NodeView& view) {
     return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
@@ -179,6 +188,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     });
     const Position end = site_.control.captured().position;
     std::vector<PolledStatus> answers = survey(members, end, plan.json);
+    weigh_unasked(plan, answers);
     const failover::Config& config = host->list().config;
     Epoch highest = std::max(role_.file().epoch, host->view().promised);
     size_t granting = 1;
@@ -254,8 +264,9 @@ void Handover::look_for_renewals(PromotionPlan& plan) {
     };
     if (plan.promises_itself)
         judge("this node", elections_.host()->view().promise_until - boot_now());
-    for (const PolledStatus& said :
-         poll_status(site_.layout, site_.settings, plan.promising, kPollPatience)) {
+    const auto answers = poll_status(site_.layout, site_.settings, plan.promising, kPollPatience);
+    weigh_unasked(plan, answers);
+    for (const PolledStatus& said : answers) {
         judge(said.endpoint, std::chrono::duration<double>(said.promise_seconds));
     }
 }
@@ -267,6 +278,7 @@ void Handover::look_for_heartbeats(PromotionPlan& plan) {
     for (;; pause_for(kHeartbeatPoll)) {
         const Instant asked = boot_now();
         auto answers = poll_status(site_.layout, site_.settings, plan.answering, kPollPatience);
+        weigh_unasked(plan, answers);
         read_status(status_json(site_.layout), Epoch{}, answers.emplace_back());
         std::erase_if(answers, [](const PolledStatus& said) { return !said.heard_open; });
         if (answers.empty()) return;

@@ -35,9 +35,9 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     const bool is_urgent = !self.moved && self.role != Role::fenced;
     const auto answers =
         poll_status(layout, settings, members, is_urgent ? patience_of(settings) : patience);
+    TANIST_TRY(check_asked(answers));
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
-        if (!answer.asked && answer.asked.error().code == Errc::io) return answer.asked.error();
         if (furthest != nullptr && !answer.reached && !members[i].witness)
             furthest->silent.push_back(answer);
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
@@ -76,10 +76,11 @@ void fence_if_rejected(NodeFile& node, const Furthest& heard) {
 
 Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,
                               Control& control) {
-    const std::optional<Member> own = read_own_address(layout);
-    if (!own ||
-        poll_status(layout, settings, {*own}, patience_of(settings))[0].key != to_string(self))
-        return ok_status();
+    const MemberList list = TANIST_TRY(read_member_list(layout));
+    const Member* own = list.node_of(self);
+    if (own == nullptr || own->endpoint.empty()) return ok_status();
+    const auto answers = poll_status(layout, settings, {*own}, patience_of(settings));
+    if (answers[0].key != to_string(self)) return check_asked(answers);
     std::string why = layout.db + " is a copy of the member " + own->name + ", which runs at " +
                       own->endpoint + "; to use the copy, remove " + layout.directory;
     Result<NodeFile> node = read_node_file(layout.node());

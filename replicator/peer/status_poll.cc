@@ -4,6 +4,7 @@
 #include <array>
 
 #include "replicator/base/text/json_text.h"
+#include "replicator/os/this_process/limits.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/address/endpoint_probe.h"
 #include "replicator/wire/address/resolver.h"
@@ -65,6 +66,7 @@ class Poll {
         EndpointProbe probe(answer.endpoint);
         if (probe.poll() == EndpointProbe::Seen::refused) return;
         auto to = peer_auth.connect(answer.endpoint, key);
+        if (!to && lacks_descriptors(to.error())) answer.asked = to.error();
         if (!to) return;
         if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
         asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
@@ -86,6 +88,9 @@ class Poll {
     // Reads the probes, and removes the questions that are given up.
     void poll() {
         const Instant now = boot_now();
+        const auto ends = [&](const Question& question) { return now >= question.give_up; };
+        const Status room =
+            std::ranges::any_of(asked_, ends) ? check_room_for_descriptors(1) : ok_status();
         std::erase_if(asked_, [&](Question& question) {
             if (now >= question.probes_at) {
                 question.probe = EndpointProbe(question.answer->endpoint);
@@ -102,7 +107,9 @@ class Poll {
                 question.give_up =
                     std::max(question.give_up, began_ + kAnswerAfterGreetings * (now - began_));
             }
-            return seen == EndpointProbe::Seen::refused || now >= question.give_up;
+            // libzmq does not report that it gets no descriptor for a connection.
+            if (ends(question) && !room) question.answer->asked = room;
+            return seen == EndpointProbe::Seen::refused || ends(question);
         });
     }
 
@@ -206,6 +213,14 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (into.votes) read_failover(failover, into);
+}
+
+Status check_asked(std::span<const PolledStatus> answers) {
+    for (const PolledStatus& answer : answers) {
+        if (!answer.reached && !answer.asked && answer.asked.error().code == Errc::io)
+            return Error(answer.asked.error()).in("this node cannot ask " + answer.endpoint);
+    }
+    return ok_status();
 }
 
 // A primary may live if it has no address, or if it runs and does not admit this node.

@@ -90,7 +90,7 @@ Error connect_error(const std::string& endpoint, const zmq::error_t& error) {
     if (error.num() == EINVAL || error.num() == EPROTONOSUPPORT) {
         return not_an_endpoint(endpoint);
     }
-    return {Errc::io, "cannot connect to " + endpoint + ": " + error.what()};
+    return {Errc::io, "cannot connect to " + endpoint + ": " + error.what(), error.num()};
 }
 
 void let_in_our_user(zmq::socket_t& socket) {
