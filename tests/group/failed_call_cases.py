@@ -1,5 +1,10 @@
 """A system call fails for a moment. Its error must not count as "absent", "empty" or "the end"."""
+import resource
+import shutil
+
 import archive_cases
+import removed_wal_cases
+import unlisted_cases
 from bad_block_cases import says, spoil
 from groups import *
 from sync_cases import A, B, set_up, start
@@ -149,3 +154,60 @@ def a_failed_call_of_stat_does_not_hide_that_a_replica_differs(lab):
 @case
 def a_failed_call_of_open_does_not_hide_that_a_replica_differs(lab):
     remembers_difference(lab, 'open')
+
+
+def never_starts(lab, target, *patterns):
+    for _ in itertools.chain(*map(each_failure, patterns)):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            daemon = lab.spawn_on('a', [lab.build + '/tanistd', '--db', target, '--listen', lab.endpoint('z')], 'z.log')
+        assert ' ready' not in daemon.stdout.readline() and daemon.wait(PATIENCE), os.readlink('fails.seen')
+
+
+@case
+def a_failed_call_hides_no_removed_wal(lab):
+    create(A), set_up(lab), removed_wal_cases.commit_and_crash(lab, 'a'), os.remove(A + '-wal')
+    never_starts(lab, A, 'open:' + SEGMENTS)
+
+
+@case
+def a_failed_call_hides_no_removed_wal_of_a_pack(lab):
+    create(A), lab.cluster(), removed_wal_cases.crash_and_remove_wals(lab)
+    never_starts(lab, 'a/', 'open:' + SEGMENTS, '*/.group')
+
+
+@case
+def a_failed_call_joins_no_backup_with_a_later_wal(lab):
+    create(A), shutil.copy(A, 'old'), set_up(lab), insert(db := lab.waiting(A), 1), db.close()
+    eventually(lambda: not os.path.exists(A + '-wal'))
+    lab.program(A, "PRAGMA tanist_ack='durable:1'; INSERT INTO ballast VALUES(1)"), lab.kill('a')
+    lab.processes[-1].kill(), lab.processes[-1].wait(), shutil.copy('old', A)
+    never_starts(lab, A, '*/x.db-wal', '*/x.db', 'open:' + SEGMENTS)
+
+
+@case
+def a_failed_call_starts_no_copy_beside_its_original(lab):
+    create(A), set_up(lab), subprocess.run(['cp', '-a', 'a', 'c']), lab.must('init', '--keep', 'c/x.db')
+    never_starts(lab, 'c/x.db', 'open:*/members', 'open:*/identity')
+
+
+@case
+def a_failed_call_hides_no_primary_that_another_replica_hears(lab):
+    unlisted_cases.set_up(lab), unlisted_cases.add_third(lab)
+    eventually(lambda: 'c.sock' in str(lab.must('members', 'list', unlisted_cases.C)))
+    lab.stop('c')
+    lab.endpoint = lambda node: f'ipc://{lab.folder}/elsewhere'
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.serve('c', '--db', unlisted_cases.C), lab.must('members', 'move', unlisted_cases.C, 'c', lab.endpoint('c'))
+    for _ in each_failure('open:*/identity'):
+        said = lab.tanist('promote', unlisted_cases.C, '--dry-run')
+        assert 'error' in said or said['plan']['unsafe'] or said['plan']['impossible']
+
+
+@case
+def a_lack_of_descriptors_hides_no_living_primary(lab):
+    create(A), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1), lab.must('promote', B, '--dry-run')
+    for limit in range(len(lab.open_files('b')) + 30, 0, -1):
+        resource.prlimit(lab.nodes['b'].pid, resource.RLIMIT_NOFILE, (limit, limit))
+        if 'a living primary' not in (why := lab.must('promote', B, '--dry-run')['plan']['impossible']):
+            break
+    assert 'cannot ask' in why

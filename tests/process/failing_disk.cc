@@ -11,7 +11,7 @@
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
-//   with 0 each one does. The names are open (EMFILE), read and stat (EIO).
+//   with 0 each one does. The names are open (EMFILE), read and stat (EIO). A new N counts anew.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -57,11 +57,13 @@ bool has_bad_block(int fd, off_t offset, size_t count) {
 }
 
 bool is_chosen(const std::string& call) {
-    static std::atomic<int> matches = 0;
+    static std::atomic<int> matches = 0, counted_for = 0;
     const char* order = std::getenv("TANIST_CALL_FAILS");
     const std::string target = order == nullptr ? "" : target_of(order);
     if (::fnmatch(target.c_str() + (target.find(' ') + 1), call.c_str(), 0) != 0) return false;
-    if (const int nth = std::stoi(target); nth != 0 && ++matches != nth) return false;
+    const int nth = std::stoi(target);
+    if (counted_for.exchange(nth) != nth) matches = 0;
+    if (nth != 0 && ++matches != nth) return false;
     return ::symlink(call.c_str(), (std::string(order) + ".seen").c_str()) == 0 || errno == EEXIST;
 }
 
