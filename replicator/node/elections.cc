@@ -320,7 +320,7 @@ void Elections::stop(bool for_good) {
 
 void Elections::maintain(bool busy) {
     if (!busy) enter_answers();
-    found_voters_when_due();
+    if (!busy) found_voters_when_due();
     if (manual()) {
         if (busy) needed_ = boot_now();
         if (boot_now() - needed_ >= kManualHostStays) stop(false);

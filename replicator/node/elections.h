@@ -45,7 +45,7 @@ class Elections {
     void take(const MemberSaid& said);
     void stop(bool for_good);  // see FailoverHost
     // Changes the list of voters, restarts the host, and checks the application, if due. `busy`: an
-    // operator's command waits for the voters, so their list must stay.
+    // operator's command waits for the voters, or the daemon stops, so their list must stay.
     void maintain(bool busy);
     bool watches_application() const;      // maintain() is due again in a moment
     Status ship_commits(Instant give_up);  // see Engine::await_replicas(). Requires: an engine

@@ -28,6 +28,7 @@ class Handover {
     void carry_out(node_order::Leave& order);
     void carry_out(failover::Action& order);               // requires: a host runs
     bool is_busy() const { return pending_.has_value(); }  // a command waits for the voters
+    bool is_leaving() const { return failed_drains_.has_value(); }  // since the first Leave
     void maintain();  // answers that command when it is done or has timed out
     // For the stop of a voter. Requires: an engine runs, and the node thread has ended.
     void ship_last_commits(Instant give_up);

@@ -148,7 +148,9 @@ void Node::run() {
             if (role_.replica()) static_cast<void>(role_.read_again());
             std::visit([this](auto& o) { handle(o); }, order);
         }
-        elections_.maintain(handover_.is_busy());
+        // New voters need an election, which a node that stops may not finish. Its replicas would
+        // then refuse its last commits.
+        elections_.maintain(handover_.is_busy() || handover_.is_leaving() || stopping_.load());
         change_.maintain();
         handover_.maintain();
     }

@@ -1,7 +1,7 @@
 """A primary ends its epoch while its files have asynchronous commits that its log lacks."""
 from groups import *
 from release_cases import application, epoch
-from voter_cases import elect, restart_with
+from voter_cases import elect, restart_with, voters
 
 
 def logs(node, words):
@@ -30,6 +30,16 @@ def unshipped_commits_survive_a_stop_without_a_successor(lab):
     elect(lab, 'abw', 'async'), restart_with(lab, 'b', apply_delay='1s'), lab.streams('a'), lab.leader()
     committed = stop_with_backlog(lab)
     shows('b/y.db', 1), shows('b/x.db', *committed)
+
+
+@case
+def a_primary_that_stops_leaves_a_change_of_the_voters_to_its_successor(lab):
+    elect(lab, 'abcw', 'async'), lab.streams('a', 2)
+    with stock('a/x.db') as db:
+        db.execute('PRAGMA locking_mode=EXCLUSIVE'), insert(db, 1), (daemon := lab.nodes.pop('a')).terminate()
+        logs('a', 'the handover waits'), lab.tanist('members', 'remove', 'a', 'w'), daemon.wait()
+    assert '3 voters' not in open('a.log').read()
+    eventually(lambda: voters(lab, lab.leader()) == 3)
 
 
 @case
