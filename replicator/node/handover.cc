@@ -9,7 +9,6 @@ namespace {
 
 constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
-constexpr Nanos kStopAwaitsElection = 2s;
 constexpr Nanos kStopAwaitsArchive = 2s;
 constexpr Nanos kStopAwaitsLastCommit = 500ms;
 constexpr Nanos kSuccessorPoll = 15ms;
@@ -56,8 +55,11 @@ void Handover::carry_out(node_order::Leave& order) {
     if (!failed_drains_) failed_drains_ = 0;
     if (!elections_.manual()) {
         if (host == nullptr || host->view().policy.paused) return order.done(false);
-        if (host->view().leader != failover::LeaderPhase::open)
-            return order.done(is_being_elected_again(kStopAwaitsElection));
+        if (is_being_elected_again()) {
+            note(NoteLevel::info, "the handover waits", {{"reason", "an election is under way"}});
+            return order.done(true);
+        }
+        if (host->view().leader != failover::LeaderPhase::open) return order.done(false);
     }
     if (elections_.manual() && site_.control->paused_in == role_.file().epoch.value)
         return order.done(false);
@@ -164,7 +166,7 @@ Status Handover::ask_voters(PendingCommand& begun) {
     if (const auto& token = host->view().token) begun.before = token->epoch();
     const bool needs_leader =
         begun.asked.kind != Kind::promote && begun.asked.kind != Kind::recover;
-    if (needs_leader && is_being_elected_again(kElectedWithin))
+    if (needs_leader && is_being_elected_again())
         return begun.not_yet(site_.layout.db +
                              " was not elected since it started, or since its voters changed");
     switch (begun.asked.kind) {
@@ -180,11 +182,12 @@ Status Handover::ask_voters(PendingCommand& begun) {
 }
 
 // A primary needs an election after its start, and after each change of the voters.
-bool Handover::is_being_elected_again(Nanos within) const {
+bool Handover::is_being_elected_again() const {
     const failover::NodeView view = elections_.host()->view();
-    return !elections_.manual() && boot_now() - elections_.host_started() < within &&
-           view.leader != failover::LeaderPhase::open && view.token &&
-           view.token->leader() == elections_.host()->self();
+    const bool has_led = view.token ? view.token->leader() == elections_.host()->self()
+                                    : role_.role() == Role::primary;  // it has founded the voters
+    return !elections_.manual() && boot_now() - elections_.host_started() < kElectedWithin &&
+           view.leader != failover::LeaderPhase::open && has_led;
 }
 
 Status Handover::audit_begun(const PendingCommand& begun, const std::string& how) const {

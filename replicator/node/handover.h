@@ -87,7 +87,7 @@ class Handover {
     void look_for_renewals(PromotionPlan& plan);
     void look_for_heartbeats(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
-    bool is_being_elected_again(Nanos within) const;
+    bool is_being_elected_again() const;
     Status check_successor(PendingCommand& begun, const Member& target);
     bool is_done() const;
     void await_successor();

@@ -43,6 +43,15 @@ def a_primary_that_stops_leaves_a_change_of_the_voters_to_its_successor(lab):
 
 
 @case
+def unshipped_commits_survive_a_stop_during_the_first_election(lab):
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        create('a/x.db'), lab.cluster('abc')
+    lab.stop('a'), os.symlink('-tanist/ballot*', 'hangs'), lab.start('a', *AUTOMATIC), logs('a', 'this node votes')
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), lab.nodes.pop('a').terminate()
+    logs('a', 'an election is under way'), os.remove('hangs'), logs('a', 'handed over'), shows('b/x.db', 1)
+
+
+@case
 def unshipped_commits_that_a_stop_leaves_are_reported_and_saved(lab):
     elect(lab, 'abc', 'async'), lab.streams('a', 2)
     with stock('a/x.db') as db:
