@@ -60,6 +60,16 @@ bool keys_may_be_changing(const Layout& layout, const RoleHost& host, const Memb
                (is_rotating ? kRotationStep : kReconnectsWithin);
 }
 
+// Returns the data members that connect or sync, as all do after a start or an election. Those that
+// run may follow soon.
+std::vector<Member> absent_replicas(const Control& control, std::vector<Member> members) {
+    std::erase_if(members, [&](const Member& member) {
+        const PeerState state = control.peer_at(member.endpoint).value_or(PeerReport{}).state;
+        return member.witness || state == PeerState::streaming || state == PeerState::refused;
+    });
+    return members;
+}
+
 }  // namespace
 
 // The engine's report may be old, so the member is asked, too.
@@ -108,7 +118,14 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     }
     if (!asked.dry_run && keys_may_be_changing(site_.layout, site_.host, elections_.list()))
         return begun.not_yet("the members or their keys have changed a moment ago");
-    auto target = TANIST_TRY(elections_.successor(asked.to));
+    const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());
+    Result<Member> found = elections_.successor(asked.to);
+    if (!found && asked.to.empty()) {
+        for (const auto& said : poll_status(site_.layout, site_.settings, absent, kPollPatience)) {
+            if (said.role == "replica") return begun.not_yet(found.error().message);
+        }
+    }
+    const Member target = TANIST_TRY(std::move(found));
     const Member* voter = elections_.host()->list().at(target.endpoint);
     if (site_.host.endpoints().empty()) {
         return refused("this primary listens nowhere, so it could not follow " + target.name +

@@ -52,6 +52,15 @@ def unshipped_commits_survive_a_stop_during_the_first_election(lab):
 
 
 @case
+def unshipped_commits_of_a_stop_wait_for_a_replica_that_is_still_connecting(lab):
+    create('a/x.db'), lab.cluster(hand_over_on_stop='true'), lab.stop('b'), lab.streams('a', 0)
+    with lab.hanging_thread('a', 'ship'):
+        run('a/x.db', 'INSERT INTO t VALUES(1)'), lab.start('b'), lab.nodes.pop('a').terminate()
+        logs('a', 'the handover waits')
+    eventually(lambda: lab.must('status', 'b')['role'] == 'primary'), shows('b/x.db', 1)
+
+
+@case
 def unshipped_commits_that_a_stop_leaves_are_reported_and_saved(lab):
     elect(lab, 'abc', 'async'), lab.streams('a', 2)
     with stock('a/x.db') as db:
