@@ -8,6 +8,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/store/s3_store.h"
+#include "replicator/store/stoppable_store.h"
 
 namespace tanist {
 namespace {
@@ -149,8 +150,10 @@ class DirectoryStore final : public Store {
 
 std::unique_ptr<Store> open_store(const Location& location, int stop_fd,
                                   const std::string& disk_note) {
-    if (location.bucket.empty()) return std::make_unique<DirectoryStore>(location, disk_note);
-    return open_s3_store(location, stop_fd);
+    if (!location.bucket.empty()) return open_s3_store(location, stop_fd);
+    auto directory = std::make_unique<DirectoryStore>(location, disk_note);
+    if (stop_fd < 0) return directory;
+    return make_stoppable(std::move(directory), stop_fd);
 }
 
 }  // namespace tanist

@@ -40,6 +40,7 @@ class Store {
 };
 
 // Does no I/O. Once `stop_fd` is readable, requests to a server end at once; -1: never.
+// Requests to a directory end as stoppable_store.h says.
 // In the file `disk_note`, a directory store remembers its disk. If the store is later empty and on
 // another disk, put() and list() fail. "": nothing is remembered.
 std::unique_ptr<Store> open_store(const Location& location, int stop_fd,

@@ -356,8 +356,10 @@ class Groups(Lab):
         holder.kill()
 
     def thread(self, node, name):
-        task, = (one for one in pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir()
-                 if (one / 'comm').read_text() == f'tanist-{name}\n')
+        def has_name(task):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
+                return (task / 'comm').read_text() == f'tanist-{name}\n'
+        task, = filter(has_name, pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir())
         return task
 
     @contextlib.contextmanager

@@ -1,0 +1,44 @@
+"""A daemon, a role or a command ends in order while other work goes on."""
+import signal
+
+from archive_cases import commit, restored, set_up, start
+from groups import *
+
+
+def hang(path):
+    os.symlink(path, 'hangs')
+    return lambda: os.path.exists('hangs.seen')
+
+
+def hang_in_log_file(lab):
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        set_up(lab)
+    start(lab, 'b'), lab.add('a/x.db', 'b'), shows('b/x.db')
+    hangs = hang('/archive/*')
+    insert(lab.waiting('a/x.db'), 1), eventually(hangs)
+
+
+@case
+def a_hanging_archive_does_not_prevent_a_stop(lab):
+    hang_in_log_file(lab), lab.nodes['a'].terminate()
+    assert lab.nodes['a'].wait(PATIENCE) == 0 and 'the archive lacks the last commits' in open('a.log').read()
+    start(lab, 'a'), lab.wait_archived('a/x.db')
+    assert restored(lab) == [1]
+
+
+@case
+def a_hanging_archive_does_not_prevent_a_demotion_and_its_late_file_does_no_harm(lab):
+    hang_in_log_file(lab)
+    eventually(lambda: lab.tanist('switchover', 'a/x.db', '--to', 'b') and lab.must('status', 'b/x.db')['role'] == 'primary')
+    commit(lab, 'b', 2), shows('a/x.db', 1, 2)
+    os.remove('hangs'), eventually(lambda: not glob.glob('archive/**/*.new-*', recursive=True))
+    assert restored(lab) == [1, 2]
+
+
+@case
+def a_hanging_archive_does_not_prevent_a_promotion(lab):
+    hangs = hang('/archive/*')
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        start(lab, 'b', '--base-every', '1s')
+    set_up(lab), lab.add('a/x.db', 'b'), shows('b/x.db'), eventually(lambda: commit(lab, 'a', 1) and hangs())
+    lab.fail_over(new='b/x.db'), insert(lab.connect('b/x.db'), 2)
