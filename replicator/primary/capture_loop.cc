@@ -126,7 +126,7 @@ void CaptureLoop::stop() {
     }
     if (!capturer_) return;
     poll_pause_ = {};  // no later try comes
-    while (poll()) {
+    while (poll() && !capturer_->took_visible()) {
     }
     const bool in_use = is_in_use();
     const bool is_restored = capturer_->check_file(in_use) == FileChange::restored;

@@ -42,3 +42,30 @@ def a_hanging_archive_does_not_prevent_a_promotion(lab):
         start(lab, 'b', '--base-every', '1s')
     set_up(lab), lab.add('a/x.db', 'b'), shows('b/x.db'), eventually(lambda: commit(lab, 'a', 1) and hangs())
     lab.fail_over(new='b/x.db'), insert(lab.connect('b/x.db'), 2)
+
+
+def write_until(db, holds):
+    db.execute('PRAGMA synchronous=OFF'), db.execute('PRAGMA wal_autocheckpoint=0')
+    eventually(lambda: insert(db, 1) or holds())
+
+
+def serve_slowly(lab):
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow'):
+        lab.serve('a', '--db', 'a/x.db')
+
+
+@case
+def a_writer_that_commits_during_each_write_of_the_log_does_not_prevent_a_stop(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), os.mkdir('b'), lab.serve('b', '--db', 'b/x.db'), lab.add('a/x.db', 'b')
+    serve_slowly(lab), shows('b/x.db'), os.symlink('/log/*', 'slow')
+    with stock('a/x.db') as db:
+        write_until(db, lambda: values('b/x.db')), (before := values('a/x.db')), lab.nodes['a'].terminate()
+        write_until(db, lambda: lab.nodes['a'].poll() == 0)
+    eventually(lambda: len(values('b/x.db')) >= len(before))
+
+
+@case
+def a_writer_that_commits_during_each_write_of_the_log_does_not_prevent_a_start(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), os.symlink('/log/*', 'slow'), lab.failing_disk()
+    with stock('a/x.db') as db:
+        write_until(db, (started := beside(serve_slowly, lab)).done), started.result()

@@ -7,6 +7,7 @@
 //   With $TANIST_SYNCS_HANG only that thread waits there, until the link is gone.
 //   $TANIST_WRITES_HANG and $TANIST_REMOVALS_HANG do the same for pwrite64 and remove.
 //   SQLite calls pwrite64. $TANIST_OWN_WRITES_HANG is for pwrite, which Tanist calls.
+//   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
 //   With $TANIST_SYNCS_FAIL that fdatasync fails.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
@@ -111,6 +112,7 @@ extern "C" ssize_t pwrite64(int fd, const void* in, size_t count, off_t offset) 
 
 extern "C" ssize_t pwrite(int fd, const void* in, size_t count, off_t offset) {
     while (is_ordered("TANIST_OWN_WRITES_HANG", path_of(fd))) ::usleep(1000);
+    if (is_ordered("TANIST_OWN_WRITES_ARE_SLOW", path_of(fd))) ::usleep(200000);
     return real(pwrite, "pwrite")(fd, in, count, offset);
 }
 

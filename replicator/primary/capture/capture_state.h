@@ -74,7 +74,7 @@ struct Capturer::State {
     Status append_epoch();
     Result<CaptureProgress> poll();
     Status capture_once();             // captures and publishes, adding to `unreported`
-    Status capture_until_caught_up();  // until everything in the wal-index is captured
+    Status capture_until_caught_up();  // captures all that was visible at the call
     Status announce();
     void publish_caught_up(Instant look_began);
     bool nothing_new() const;

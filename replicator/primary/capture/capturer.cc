@@ -391,11 +391,13 @@ Status Capturer::State::capture_once() {
 
 Status Capturer::State::capture_until_caught_up() {
     for (int polls = 0; polls < kUnsettledPollsMax; ++polls) {
-        if (const Instant began = boot_now(); nothing_new()) {
+        const Instant began = boot_now();
+        if (!nothing_new()) TANIST_TRY(capture_once());
+        // A steady writer may commit during every look.
+        if (nothing_new() || (caught_up && raw_header() != seen)) {
             publish_caught_up(began);
             return ok_status();
         }
-        TANIST_TRY(capture_once());
     }
     return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
 }
