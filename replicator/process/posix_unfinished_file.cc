@@ -24,6 +24,8 @@ std::array<char, PATH_MAX>& path_written() {
 
 void remove_and_end(int number) {
     ::unlink(path_written().data());
+    // The kernel drops a signal without a handler for process 1, as in a container.
+    if (::getpid() == 1) ::_exit(128 + number);
     ::raise(number);  // SA_RESETHAND: this time it ends the program
 }
 

@@ -69,3 +69,14 @@ def a_writer_that_commits_during_each_write_of_the_log_does_not_prevent_a_start(
     create('a/x.db'), lab.must('init', 'a/x.db'), os.symlink('/log/*', 'slow'), lab.failing_disk()
     with stock('a/x.db') as db:
         write_until(db, (started := beside(serve_slowly, lab)).done), started.result()
+
+
+@case
+def a_signal_ends_a_restore_that_is_process_1(lab):
+    if not MAY_MOUNT:
+        raise Skipped('it must make a namespace')
+    set_up(lab), (hangs := hang('.part-*'))
+    with lab.failing_disk(OWN_WRITES_HANG='hangs'):
+        outer = lab.spawn(['unshare', '--pid', '--kill-child', lab.build + '/tanist', 'restore', 'archive', 'out.db'], 'restore.log')
+    eventually(hangs), os.kill(int(open(f'/proc/{outer.pid}/task/{outer.pid}/children').read()), signal.SIGTERM)
+    assert outer.wait(PATIENCE) == 128 + signal.SIGTERM and not glob.glob('out.db*')
