@@ -11,6 +11,7 @@ constexpr Nanos kTakeOverPatience = 10s;
 constexpr Nanos kPollAgain = 250ms;
 constexpr Nanos kRotationStep = 3s;
 constexpr Nanos kReconnectsWithin = 1500ms;
+constexpr Nanos kArchivePatience = 2s;
 
 // Returns why a hand-over to `member` would fail now, and when to ask again; "": it would not. A
 // member that does not vote for itself loses the election to another candidate.
@@ -136,6 +137,8 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        "'s key may not lead this cluster; allow it: tanist members allow-lead " +
                        site_.layout.argument() + " " + target.name);
     }
+    // The successor's log begins at its last sync, so it cannot archive earlier records.
+    if (!asked.dry_run && !has_awaited_archive_) role_.engine()->await_archive(kArchivePatience);
     TANIST_TRY(check_successor(begun, target));
     begun.checked = boot_now();
     const PeerReport report = site_.control.peer_at(target.endpoint).value_or(PeerReport{});

@@ -257,6 +257,14 @@ def a_failed_record_of_the_archives_disk_is_a_notice_and_is_logged_once(lab):
 
 
 @case
+def archive_has_no_gap_after_a_switchover_to_a_replica_that_has_just_synced(lab):
+    set_up(lab, every='1h'), insert(db := lab.connect('a/x.db'), 1), (position := db.execute('SELECT tanist_position()').fetchone()[0])
+    insert(db, 2), start(lab, 'b'), lab.add('a/x.db', 'b'), shows('b/x.db', 1, 2)
+    eventually(lambda: lab.tanist('switchover', 'a/x.db', '--to', 'b') and lab.must('status', 'b/x.db')['role'] == 'primary')
+    assert 'the archive lacks the last' in open('a.log').read() or restored(lab, '--to-position', position) == [1]  # the wait is bounded
+
+
+@case
 def archive_that_fails_does_not_prevent_a_switchover(lab):
     with lab.failing_disk(SYNCS_FAIL='fail'):
         set_up(lab, 'b')
