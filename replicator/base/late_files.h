@@ -14,12 +14,14 @@ namespace tanist {
 
 // A value stays true as long as the replica's history does not change.
 struct LateFiles {
+    // If two names have one hash, both count as late. That only delays a confirmation.
+    using Hash = uint32_t;
     // As many as an acknowledgement has room for. Further late databases hold `others` back.
-    static constexpr size_t kNamesMax = 8000;
-    static uint64_t hash_of(std::string_view name) { return hash64(view_of(name)); }
+    static constexpr size_t kNamesMax = 16000;
+    static Hash hash_of(std::string_view name) { return static_cast<Hash>(hash64(view_of(name))); }
 
-    Lsn others;                   // every database that is not named has reached this
-    std::vector<uint64_t> names;  // by hash_of(); empty: nothing is said
+    Lsn others;               // every database that is not named has reached this
+    std::vector<Hash> names;  // by hash_of(); empty: nothing is said
 
     // The LSN that the database `name` has reached, if all databases have reached `all`.
     Lsn shown_by(std::string_view name, Lsn all) const {

@@ -107,16 +107,20 @@ void store_load_barrier(std::atomic<uint32_t>& word) {
 constexpr size_t kLateHere = limits::kMembersMax;
 
 uint64_t late_names_at(size_t index) {
-    return kControlBytes + index * LateFiles::kNamesMax * sizeof(uint64_t);
+    return kControlBytes + index * LateFiles::kNamesMax * sizeof(LateFiles::Hash);
 }
+
+// An earlier version stores 8 bytes a name, under the plain hash. If either version believed the
+// other's list, it would miss late names.
+uint64_t checksum_of_late(ByteView names) { return ~hash64(names); }
 
 // If the names cannot be written, the entry says nothing. Commits then wait for all databases.
 void write_late(ControlBlock& block, File& file, size_t index, const LateFiles& late) {
     ControlLateFiles& entry = block.late[index];
     if (late.names.empty() && get(entry.count) == 0) return;
     const ByteView names(reinterpret_cast<const uint8_t*>(late.names.data()),
-                         late.names.size() * sizeof(uint64_t));
-    const uint64_t hash = hash64(names);
+                         late.names.size() * sizeof(LateFiles::Hash));
+    const uint64_t hash = checksum_of_late(names);
     const bool is_stored =
         hash == get(entry.names_hash) ||
         (late.names.size() <= LateFiles::kNamesMax && file.write_at(late_names_at(index), names));
@@ -137,9 +141,9 @@ LateFiles read_late(const ControlBlock& block, const File& file, size_t index) {
     };
     if (!read_consistently(entry.sequence, read) || late.names.empty()) return {};
     const MutableBytes names(reinterpret_cast<uint8_t*>(late.names.data()),
-                             late.names.size() * sizeof(uint64_t));
+                             late.names.size() * sizeof(LateFiles::Hash));
     const bool is_whole =
-        file.read_exactly_at(late_names_at(index), names) && hash64(names) == hash;
+        file.read_exactly_at(late_names_at(index), names) && checksum_of_late(names) == hash;
     return is_whole ? late : LateFiles();
 }
 

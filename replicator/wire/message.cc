@@ -98,15 +98,15 @@ void transfer(auto& io, Is<Heartbeat> auto& m) {
 
 void transfer_rest(ByteWriter& out, const LateFiles& late) {
     if (!late.names.empty()) out.fields(late.others);
-    for (const uint64_t name : late.names) out.fields(name);
+    for (const LateFiles::Hash name : late.names) out.fields(name);
 }
 
 void transfer_rest(ByteReader& in, LateFiles& late) {
-    const size_t words = in.left() / sizeof(uint64_t);
-    if (words < 2 || words > 1 + LateFiles::kNamesMax) return;  // bytes that are left are refused
+    if (in.left() < sizeof late.others + sizeof(LateFiles::Hash)) return;
     in.fields(late.others);
-    late.names.resize(words - 1);
-    for (uint64_t& name : late.names) in.fields(name);
+    // Bytes that are left are refused.
+    late.names.resize(std::min(in.left() / sizeof(LateFiles::Hash), LateFiles::kNamesMax));
+    for (LateFiles::Hash& name : late.names) in.fields(name);
 }
 
 void transfer(auto& io, Is<Ack> auto& m) {

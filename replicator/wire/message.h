@@ -96,9 +96,9 @@ struct Envelope {
     uint32_t body_hash = 0;  // low half of hash64 of the body; 0 when there is none
 };
 
-// Hello::capabilities: the primary reads Ack::late. A primary that sets 1 reads only 16 names.
-constexpr uint32_t kTakesLateFiles = 2;
-static_assert(LateFiles::kNamesMax * sizeof(uint64_t) + 64 <= limits::kControlBodyBytesMax);
+// Hello::capabilities: the primary reads Ack::late. 1 and 2 stand for earlier forms of it.
+constexpr uint32_t kTakesLateFiles = 4;
+static_assert(LateFiles::kNamesMax * sizeof(LateFiles::Hash) + 64 <= limits::kControlBodyBytesMax);
 
 // The upper half of a session's number names the primary's process. Its last kProcessBits are
 // random. The bits before them name the instance: one directory in one boot of a machine.

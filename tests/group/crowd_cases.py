@@ -111,13 +111,23 @@ def a_replica_applies_commits_while_it_compares_a_crowd(lab):
 
 
 @case
+def a_replica_applies_commits_beside_ten_thousand_late_files(lab):
+    paths = crowd('a', 10000)
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create('a/x.db'), lab.cluster()
+    os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == 10000)
+    insert(lab.waiting('a/x.db', 'applied:1'), 1), create('a/9999.db')
+    assert values('b/x.db') == [1] and failure(lab.waiting('a/9999.db', 'applied:1', '3s'), 'INSERT INTO t VALUES(1)') == UNCONFIRMED
+
+
+@case
 def acknowledgements_do_not_each_name_a_late_crowd(lab):
     paths = crowd('a')
     with lab.failing_disk(SYNCS_HANG='hang'):
         create('a/x.db'), lab.cluster(), lab.kill('a'), (carried := relay(lab, 'b')), lab.start('a'), lab.streams('a')
     os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
     insert(lab.waiting('a/x.db', 'applied:1'), 0), carried.clear(), lab.waiting('a/x.db').executescript('INSERT INTO t VALUES(1);' * 500)
-    assert sum(carried) < 500 * CROWD * 8
+    assert sum(carried) < 500 * CROWD * 4
 
 
 @case

@@ -214,7 +214,7 @@ void Receiver::State::ack_after(Instant since) {
 // A long list in each acknowledgement would fill the link, and delay every confirmation.
 LateFiles Receiver::State::late_files_if_due() {
     constexpr int64_t kNamesAlwaysSent = 32;
-    constexpr Nanos kPauseForName = std::chrono::microseconds(125);  // 64 kB a second
+    constexpr Nanos kPauseForName = Nanos(62500);  // 64 kB a second
     const int64_t names = std::ssize(late_files.names);
     if (names <= kNamesAlwaysSent) return late_files;
     if (now < session->late_files_due) {

@@ -281,7 +281,7 @@ TEST_CASE("control: the late databases of the last member hold up only themselve
     const Control client = made(dir.path("control"), true);
     const size_t last = limits::kMembersMax - 1;
     engine->acks.store(limits::kMembersMax);
-    LateFiles late{Lsn(9), std::vector<uint64_t>(LateFiles::kNamesMax, 7)};
+    LateFiles late{Lsn(9), std::vector<LateFiles::Hash>(LateFiles::kNamesMax, 7)};
     for (const std::string name : {"a.db", "b.db"}) {
         late.names.back() = LateFiles::hash_of(name);
         engine.set_ack(last, {Lsn(9), Lsn(9), Lsn(2)}, late);
@@ -290,6 +290,15 @@ TEST_CASE("control: the late databases of the last member hold up only themselve
     }
     engine.set_ack(last, {Lsn(9), Lsn(9), Lsn(2)});
     CHECK(client.acks("free.db").point[last].applied == Lsn(2));
+}
+
+TEST_CASE("control: the late databases of an earlier version confirm nothing") {
+    TempDir dir;
+    Control control = made(dir.path("control"), false);
+    control.set_shown(Lsn(2), {Lsn(9), {0, 0}});
+    REQUIRE(control.shown_by("free.db") == Lsn(9));
+    control->late[limits::kMembersMax].names_hash.store(hash64(Bytes(8)));
+    CHECK(control.shown_by("free.db") == Lsn(2));
 }
 
 TEST_CASE("control: a thousand failed WALs are all remembered, and blame no other") {

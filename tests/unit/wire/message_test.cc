@@ -302,9 +302,9 @@ TEST_CASE("message: a heartbeat has one byte more if a connection needs replicas
     CHECK(std::get<Heartbeat>(*decoded(with_need)).needed == 2);
 }
 
-TEST_CASE("message: an ack names at most 8,000 late databases") {
+TEST_CASE("message: an ack names at most 16,000 late databases") {
     Ack ack;
-    ack.late = {Lsn(9), std::vector<uint64_t>(LateFiles::kNamesMax, 7)};
+    ack.late = {Lsn(9), std::vector<LateFiles::Hash>(LateFiles::kNamesMax, 7)};
     CHECK(std::get<Ack>(*decoded(encoded({{}, ack}))).late == ack.late);
     ack.late.names.push_back(8);
     CHECK_FALSE(decoded(encoded({{}, ack})).ok());
