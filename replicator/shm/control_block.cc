@@ -105,6 +105,7 @@ void store_load_barrier(std::atomic<uint32_t>& word) {
 }
 
 constexpr size_t kLateHere = limits::kMembersMax;
+constexpr uint64_t kFilterBytes = 1u << 20;
 
 uint64_t late_names_at(size_t index) {
     return kControlBytes + index * LateFiles::kNamesMax * sizeof(LateFiles::Hash);
@@ -149,7 +150,6 @@ LateFiles read_late(const ControlBlock& block, const File& file, size_t index) {
 
 // Each mark is a whole byte, so writers need no lock.
 std::array<uint64_t, 4> marks_of_wal(uint64_t generation) {
-    constexpr uint64_t kFilterBytes = 1u << 20;
     std::array<uint64_t, 4> offsets;
     for (uint64_t& offset : offsets) {
         generation = hash64(std::bit_cast<std::array<uint8_t, sizeof generation>>(generation));
@@ -158,7 +158,42 @@ std::array<uint64_t, 4> marks_of_wal(uint64_t generation) {
     return offsets;
 }
 
+// The file outlasts a boot, and a read may meet a write. So an entry proves itself by a checksum.
+struct KeptAnswer {
+    Lsn lsn;
+    Instant given;
+    uint64_t checksum = 0;
+};
+using KeptAnswerBytes = std::array<uint8_t, sizeof(KeptAnswer)>;
+
+uint64_t kept_answer_at(uint32_t ticket) {
+    constexpr uint32_t kKeptAnswers = 16384;
+    return late_names_at(kLateHere + 1) + kFilterBytes + ticket % kKeptAnswers * sizeof(KeptAnswer);
+}
+
+uint64_t checksum_of_answer(const ControlBlock& block, uint32_t ticket, const KeptAnswer& answer) {
+    Bytes bytes(std::begin(block.boot), std::end(block.boot));
+    ByteWriter(bytes).fields(ticket, answer.lsn, answer.given.ns);
+    return hash64(bytes);
+}
+
 }  // namespace
+
+Status Control::keep_answer(uint32_t ticket, Lsn lsn) const {
+    KeptAnswer answer{lsn, boot_now()};
+    answer.checksum = checksum_of_answer(*block_, ticket, answer);
+    TANIST_TRY(check_size_limit(kept_answer_at(ticket) + sizeof answer));
+    return file_.write_at(kept_answer_at(ticket), std::bit_cast<KeptAnswerBytes>(answer));
+}
+
+std::optional<Lsn> Control::kept_answer(uint32_t ticket, Instant asked) const {
+    KeptAnswerBytes bytes = {};
+    if (!file_.read_at(kept_answer_at(ticket), bytes)) return {};
+    const auto answer = std::bit_cast<KeptAnswer>(bytes);
+    if (answer.given < asked || answer.checksum != checksum_of_answer(*block_, ticket, answer))
+        return {};
+    return answer.lsn;
+}
 
 Status Control::keep_displaced_wal(uint64_t generation) const {
     constexpr uint8_t kMark[] = {1};

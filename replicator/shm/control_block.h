@@ -187,6 +187,11 @@ class Control {
     Status keep_displaced_wal(uint64_t generation) const;
     bool may_be_displaced_wal(uint64_t generation) const;
 
+    // Copies of the packer's answers (pack_request.h), in the file. An answer stays for the next
+    // 16,383 tickets. It counts only if it was given in this boot, and after `asked`.
+    Status keep_answer(uint32_t ticket, Lsn lsn) const;
+    std::optional<Lsn> kept_answer(uint32_t ticket, Instant asked) const;
+
   private:
     void unmap();
     Status check_size_limit(uint64_t bytes) const;

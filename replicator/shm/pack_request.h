@@ -38,7 +38,9 @@ class PackQuestion {
     std::string path_;
     WakePipe* pipe_;
     PackRequest request_;
-    Instant repeat_at_;  // zero: not sent yet
+    Instant asked_;
+    uint64_t earlier_answer_ = 0;  // in this ticket's entry of the block, before the request
+    Instant repeat_at_;            // zero: not sent yet
 };
 
 // The files of a group that are not up to date, as its daemon last said. A name that begins with a

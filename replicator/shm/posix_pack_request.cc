@@ -1,6 +1,8 @@
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 
 #include "replicator/os/clock.h"
 #include "replicator/os/owner.h"
@@ -16,6 +18,10 @@ constexpr Nanos kAskAgainAfter = std::chrono::milliseconds(90);
 constexpr Nanos kProblemCountsAfter = std::chrono::seconds(2);
 constexpr int kAnswerLsnBits = 48;
 
+std::atomic<uint64_t>& entry_of(const Control& control, uint32_t ticket) {
+    return control->group.answers[ticket % ControlGroup::kAnswers];
+}
+
 uint64_t answer_prefix(uint32_t ticket) {
     return uint64_t{ticket / ControlGroup::kAnswers} << kAnswerLsnBits;
 }
@@ -24,12 +30,22 @@ uint64_t answer_prefix(uint32_t ticket) {
 // hundreds of them would take the packer's processor.
 uint32_t futex_bit_of(uint32_t ticket) { return kAckBit >> (1 + ticket / 32 % 31); }
 
+// A FIFO begins with room for 256 requests. It grows only when it is full, because all pipes of a
+// user share a quota.
+bool write_request(const WakePipe& pipe, ByteView bytes) {
+    constexpr int kPipeBytesMax = 1 << 20;  // Linux allows every user this size by default
+    const auto write = [&] { return ::write(pipe.fd(), bytes.data(), bytes.size()) > 0; };
+    return write() ||
+           (errno == EAGAIN && ::fcntl(pipe.fd(), F_SETPIPE_SZ, kPipeBytesMax) > 0 && write());
+}
+
 }  // namespace
 
 PackQuestion::PackQuestion(const Layout& group, const Control& control, WakePipe& pipe,
                            PackRequest request)
-    : path_(group.requests()), pipe_(&pipe), request_(std::move(request)) {
+    : path_(group.requests()), pipe_(&pipe), request_(std::move(request)), asked_(boot_now()) {
     request_.ticket = control->group.tickets.fetch_add(1);
+    earlier_answer_ = entry_of(control, request_.ticket).load();
     send(control);
 }
 
@@ -46,7 +62,7 @@ void PackQuestion::send(const Control& control) {
         Result<WakePipe> found = WakePipe::find(path_);
         *pipe_ = found ? std::move(*found) : WakePipe();
     }
-    if (::write(pipe_->fd(), bytes.data(), bytes.size()) <= 0) *pipe_ = WakePipe();
+    if (!write_request(*pipe_, bytes)) *pipe_ = WakePipe();
     const Instant now = boot_now();
     if (repeat_at_.ns != 0) count_poll(control, now);
     repeat_at_ = now + poll_interval(control, kAskAgainAfter, now);
@@ -54,9 +70,13 @@ void PackQuestion::send(const Control& control) {
 
 std::optional<Lsn> PackQuestion::answer(const Control& control) {
     const uint32_t ticket = request_.ticket;
-    const uint64_t lsn =
-        control->group.answers[ticket % ControlGroup::kAnswers].load() ^ answer_prefix(ticket);
+    const uint64_t entry = entry_of(control, ticket).load();
+    const uint64_t lsn = entry ^ answer_prefix(ticket);
     if (lsn != 0 && lsn >> kAnswerLsnBits == 0) return Lsn(lsn);
+    // The answer to another ticket may have overwritten this one.
+    if (entry != earlier_answer_) {
+        if (const std::optional<Lsn> kept = control.kept_answer(ticket, asked_)) return kept;
+    }
     if (boot_now() >= repeat_at_) send(control);
     return {};
 }
@@ -126,7 +146,8 @@ std::vector<PackRequest> take_requests(const WakePipe& pipe) {
 void answer_requests(const Control& control, const std::vector<uint32_t>& tickets, Lsn lsn) {
     uint32_t bits = 0;
     for (const uint32_t ticket : tickets) {
-        control->group.answers[ticket % ControlGroup::kAnswers] = answer_prefix(ticket) | lsn.value;
+        static_cast<void>(control.keep_answer(ticket, lsn));  // at worst the request is repeated
+        entry_of(control, ticket) = answer_prefix(ticket) | lsn.value;
         bits |= futex_bit_of(ticket);
     }
     control->ack_tick.fetch_add(1);
