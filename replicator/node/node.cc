@@ -265,7 +265,12 @@ void Node::stop(Nanos patience) {
     if (patience > Nanos(0) && epoch_guard_.votes() && role_.engine() && !makes_way)
         handover_.ship_last_commits(began + patience * 3 / 4);
     if (epoch_guard_.votes()) hooks_.end_primacy();  // a manual primary needs no daemon
+    const FailoverHost* host = elections_.host();
+    const bool may_be_replaced = epoch_guard_.votes() && host && !host->view().policy.paused;
     elections_.stop(true);
+    // Its address or service must not stay up beside a successor's.
+    if (may_be_replaced && role() == Role::primary && role_.is_announced() && !options_.stands_in)
+        role_.run_hook(HookEvent::fence, "", "lease", 0);
     role_.stop(std::max(patience - (boot_now() - began), patience / 4));
     hooks_.stop();
     peer_auth_.close();

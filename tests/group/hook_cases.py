@@ -1,4 +1,4 @@
-"""The role changes while on_promote waits behind a slow hook."""
+"""The role ends at a stop, or while on_promote waits behind a slow hook."""
 from groups import *
 
 TELL = 'echo $TANIST_EVENT >> {0}/told'
@@ -40,3 +40,20 @@ def a_waiting_on_promote_runs_only_for_the_role_that_lasts(lab):
 def a_waiting_on_promote_is_skipped_at_the_stop_of_a_voter(lab):
     queue_on_promote(lab, 'abw', *AUTOMATIC), lab.kill('b')
     assert 'promote' not in told_at_stop(lab)
+
+
+def lead_with_hooks(lab):
+    create('a/x.db'), pathlib.Path('told').touch(), (tell := TELL.format(lab.folder))
+    lab.cluster('abw', *AUTOMATIC, '--on-promote', tell, '--on-fence', tell), eventually(told)
+
+
+@case
+def a_voter_that_stops_without_a_handover_runs_on_fence(lab):
+    lead_with_hooks(lab), lab.stop('b'), lab.stop('a')
+    assert told()[-2:] == ['promote', 'fence']
+
+
+@case
+def a_paused_voter_runs_no_hook_at_its_stop(lab):
+    lead_with_hooks(lab), lab.must('pause', 'a'), lab.stop('a')
+    assert told()[-1] == 'promote'
