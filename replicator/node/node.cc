@@ -166,9 +166,6 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
     if (!is_ours) return false;
     const Result<Body> body = decode_body(envelope, incoming.body.bytes());
     if (!body || !peer_auth_.is_genuine(incoming, envelope, *body)) return true;
-    const auto answer = [&](Epoch epoch, Body said) {
-        send_message(peer_auth_.link(), incoming.from, envelope.session, epoch, std::move(said));
-    };
     // A node that may not lead could otherwise make every data member suspect.
     const auto may_count = [&](const NodeKey& from) {
         const bool counts =
@@ -177,7 +174,8 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
     };
     if (const auto* hello = std::get_if<Hello>(&*body)) {
         const Epoch ours = role_.epoch();
-        answer(ours, refusal_of(*hello, envelope.epoch, ours));
+        send_message(peer_auth_.link(), incoming.from, envelope.session, ours,
+                     refusal_of(*hello, envelope.epoch, ours));
     } else if (const auto* vote = std::get_if<Vote>(&*body)) {
         Result<failover::Message> message = failover::decode_message(vote->message);
         if (!message) report_unread_vote(vote->from, message.error());
@@ -190,19 +188,24 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
     } else if (const auto* command = std::get_if<Command>(&*body)) {
         commands_.take(incoming, envelope.session, *command);
     } else {
-        answer(std::max(Epoch(control_->epoch.load()), epoch_guard_.promised()),
-               StatusText{status_for_member()});
+        status_asks_.emplace_back(incoming.from, envelope.session);
     }
     return true;
 }
 
-std::string Node::status_for_member() const {
+// A status costs far more than other messages, and commits wait for this thread. So all who have
+// asked in one round share one status.
+void Node::answer_status_asks() {
+    if (status_asks_.empty()) return;
     // Read before the log's end, which then includes a commit that is logged in between.
     const bool lacks_commits = role_.log_state().value_or(failover::LogState{}).lacks_commits;
     Json status = status_document(layout_);
     status["log_lacks_commits"] = lacks_commits;
     if (role() == Role::replica) status["unready"] = why_unready_to_lead(layout_, control_);
-    return json_line(status);
+    const StatusText text{json_line(status)};
+    const Epoch epoch = std::max(Epoch(control_->epoch.load()), epoch_guard_.promised());
+    for (const auto& [link, session] : std::exchange(status_asks_, {}))
+        send_message(peer_auth_.link(), link, session, epoch, text);
 }
 
 void Node::report_unread_vote(const NodeKey& from, const Error& why) {
@@ -212,6 +215,7 @@ void Node::report_unread_vote(const NodeKey& from, const Error& why) {
 }
 
 void Node::send_answers() {
+    answer_status_asks();
     if (key_changed_.exchange(false)) {
         if (Status followed = peer_auth_.follow_identity(); !followed) {
             control_.set_problem(followed.error().message);

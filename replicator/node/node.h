@@ -88,7 +88,7 @@ class Node final : RoleHost {
     void heard(MemberSaid said) override { orders_.put(std::move(said)); }
     Status suspect_log() override { return elections_.suspect_log(); }
     void diverged(const Divergence& found) override { orders_.put(found); }
-    std::string status_for_member() const;
+    void answer_status_asks();
     void report_unread_vote(const NodeKey& from, const Error& why);
 
     NodeOptions options_;  // constant once a thread runs
@@ -105,6 +105,7 @@ class Node final : RoleHost {
     std::atomic<bool> key_changed_{false};  // tells the network thread to load the new identity
     RateLimit unread_votes_{1min};          // of the network thread
     std::string failed_deletion_;           // of the thread in wait_finished()
+    std::vector<std::pair<LinkId, uint64_t>> status_asks_;  // with sessions; of the network thread
     const Site site_;
     AdminCommands commands_{layout_, peer_auth_, orders_};
     HookRunner hooks_{options_.settings.hooks};  // called by the node thread, or before it runs

@@ -1,0 +1,38 @@
+"""Many members or monitors ask a node for its status at once."""
+import struct
+
+from groups import *
+
+ZMQ, XXHASH = ctypes.CDLL('libzmq.so.5'), ctypes.CDLL('libxxhash.so.0')
+ZMQ.zmq_ctx_new.restype = ZMQ.zmq_socket.restype = ctypes.c_void_p
+XXHASH.XXH3_64bits.restype = ctypes.c_uint64
+DEALER, DONT_WAIT, STATUS_ASK = 5, 1, 12
+
+
+@contextlib.contextmanager
+def monitor(endpoint):
+    context = ctypes.c_void_p(ZMQ.zmq_ctx_new())
+    ZMQ.zmq_connect(socket := ctypes.c_void_p(ZMQ.zmq_socket(context, DEALER)), endpoint.encode())
+    yield socket
+    ZMQ.zmq_close(socket), ZMQ.zmq_ctx_term(context)
+
+
+def ask(socket, session):
+    envelope = struct.pack('<4s3H6xQ32x', b'TNWP', 1, 64, STATUS_ASK, session)
+    ZMQ.zmq_send(socket, envelope + struct.pack('<Q', XXHASH.XXH3_64bits(envelope, 56)), 64, 0)
+
+
+def answered_session(socket):
+    envelope = ctypes.create_string_buffer(64)
+    eventually(lambda: ZMQ.zmq_recv(socket, envelope, 64, DONT_WAIT) == 64), ZMQ.zmq_recv(socket, None, 0, 0)
+    return struct.unpack_from('<Q', envelope, 16)[0]
+
+
+@case
+def monitors_that_ask_at_once_share_one_status(lab):
+    lab.cluster(), (size := os.path.getsize('a/.group-tanist/tanist.toml'))  # each status reads this file
+    with monitor(lab.endpoint('a')) as socket:
+        with lab.hanging_thread('a', 'ship'):
+            [ask(socket, session) for session in range(50)], (before := lab.bytes_read('a'))
+        assert [answered_session(socket) for _ in range(50)] == list(range(50))
+    assert lab.bytes_read('a') - before < 50 * size
