@@ -124,13 +124,9 @@ void await_logged(const Site& site, const Member& member, Position end, PolledSt
     }
 }
 
-// A member that was not asked may know a living primary. But a bad block lasts, and must not keep
-// the last node from a forced promotion.
+// A member that was not asked may know a living primary.
 void weigh_unasked(PromotionPlan& plan, std::span<const PolledStatus> answers) {
-    const Status asked = check_asked(answers);
-    if (asked) return;
-    (asked.error().is_bad_read ? plan.unsafe.emplace_back() : plan.impossible) =
-        asked.error().message;
+    if (const Status asked = check_asked(answers); !asked) plan.impossible = asked.error().message;
 }
 
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.

@@ -21,7 +21,9 @@ Status Handover::begin_recovery(PendingCommand& begun) {
     Json& plan = begun.result["plan"];
     std::string impossible;
     std::string more_at;  // a node with more of the history
-    for (const PolledStatus& answer : survey(elections_.other_members(), end, plan)) {
+    const std::vector<PolledStatus> answers = survey(elections_.other_members(), end, plan);
+    if (const Status asked = check_asked(answers); !asked) impossible = asked.error().message;
+    for (const PolledStatus& answer : answers) {
         if (!answer.reached) continue;
         word.seen = std::max({word.seen, answer.epoch, answer.elected});
         if (answer.leads) {

@@ -217,7 +217,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
 
 Status check_asked(std::span<const PolledStatus> answers) {
     for (const PolledStatus& answer : answers) {
-        if (!answer.reached && !answer.asked && answer.asked.error().code == Errc::io)
+        if (!answer.reached && !answer.asked)
             return Error(answer.asked.error()).in("this node cannot ask " + answer.endpoint);
     }
     return ok_status();

@@ -86,7 +86,7 @@ constexpr Nanos kPollPatience = std::chrono::seconds(1);
 // delay to answer. An answer needs about six round trips.
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,
                                       const std::vector<Member>& members, Nanos patience);
-// io: a member is silent only because this node could not ask it.
+// Error: a member is silent only because this node could not ask it.
 Status check_asked(std::span<const PolledStatus> answers);
 
 }  // namespace tanist
