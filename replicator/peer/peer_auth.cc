@@ -20,8 +20,8 @@ std::string who(const Caller& caller) {
 // A node without a cluster follows any primary, also if it holds a database.
 bool would_be_overwritten(const Layout& layout) {
     const Result<NodeFile> node = read_node_file(layout.node());
-    const Result<FileStat> database = stat_path(layout.db);
-    return (!node || node->cluster.is_zero()) && database && database->bytes > 0;
+    const Result<FileStat> database = stat_if_there(layout.db);
+    return (!node || node->cluster.is_zero()) && (!database || database->bytes > 0);
 }
 
 }  // namespace
