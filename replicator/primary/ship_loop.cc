@@ -365,7 +365,7 @@ bool ShipLoop::served_apart(Peer* peer, const Incoming& incoming, const Envelope
         return options_.host != nullptr && options_.host->serve(incoming, envelope);
     }
     if (envelope.type == MessageType::history_ask) {
-        answer_history(incoming, envelope);
+        answer_history(*peer, incoming, envelope);
         return true;
     }
     if (refuses_epoch(*peer, incoming, envelope)) {
@@ -375,7 +375,7 @@ bool ShipLoop::served_apart(Peer* peer, const Incoming& incoming, const Envelope
 }
 
 // A replica asks this to find the last record that its log and ours have in common.
-void ShipLoop::answer_history(const Incoming& incoming, const Envelope& envelope) {
+void ShipLoop::answer_history(Peer& peer, const Incoming& incoming, const Envelope& envelope) {
     auto ask = decode_body(envelope, incoming.body.bytes());
     if (!ask) return;
     History history;
@@ -384,6 +384,8 @@ void ShipLoop::answer_history(const Incoming& incoming, const Envelope& envelope
         history.known = true;
         history.position = header->position();
         history.chain = header->chain;
+    } else if (!log_.is_lost(header.error(), history.asked, history.asked)) {
+        return step(peer, replica_progress_event::LinkFailed{header.error().message});
     } else if (history.asked == log_.base().position.lsn) {
         history.known = history.asked.value != 0;
         history.position = log_.base().position;

@@ -127,7 +127,7 @@ class ShipLoop {
     void receive_all();
     bool served_apart(Peer* peer, const Incoming& incoming, const Envelope& envelope);
     bool refuses_epoch(const Peer& peer, const Incoming& incoming, const Envelope& envelope) const;
-    void answer_history(const Incoming& incoming, const Envelope& envelope);
+    void answer_history(Peer& peer, const Incoming& incoming, const Envelope& envelope);
     void tick(Peer& peer);
     void step(Peer& peer, const ReplicaProgressEvent& event);
     void perform(Peer& peer, ReplicaProgressAction&& action);

@@ -109,8 +109,7 @@ void ReplicaLoop::receive_all() {
             continue;
         }
         if (const auto* history = std::get_if<History>(&*body)) {
-            const bool ours = envelope->session == receiver_->view().session;
-            if (ours && tail_check_.answered(*history, *shared_.log)) go_on_with_sync();
+            if (envelope->session == receiver_->view().session) take_history(*history);
             continue;
         }
         if (const auto* verdict = std::get_if<Verdict>(&*body)) {
@@ -305,14 +304,21 @@ void ReplicaLoop::check_tail() {
     const Lsn base = begins_.base.position.lsn;
     const auto database = database_beyond_log(shared_.layout, shared_.log->end());
     const Result<Epoch> led = read_led(shared_.layout);
-    // The sync must not replace unknown commits. The primary gives it up, and begins another one.
-    if (!database || !led) {
-        tail_check_ = {};
-        const Error& error = database ? led.error() : database.error();
-        return shared_.control.set_problem("no sync can begin: " + error.message);
-    }
+    if (!database || !led) return refuse_sync(database ? led.error() : database.error());
     if (tail_check_.begin(receiver_->view(), base, *shared_.log, *database, *led))
         go_on_with_sync();
+}
+
+void ReplicaLoop::take_history(const History& theirs) {
+    const Result<bool> is_current = tail_check_.answered(theirs, *shared_.log);
+    if (!is_current) return refuse_sync(is_current.error());
+    if (*is_current) go_on_with_sync();
+}
+
+// The sync must not replace unknown commits. The primary gives it up, and begins another one.
+void ReplicaLoop::refuse_sync(const Error& why) {
+    tail_check_ = {};
+    shared_.control.set_problem("no sync can begin: " + why.message);
 }
 
 void ReplicaLoop::record_primary() {

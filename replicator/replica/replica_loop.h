@@ -56,6 +56,8 @@ class ReplicaLoop {
     void keep_synced(Position synced);
     void report_diverged();
     void check_tail();
+    void take_history(const History& theirs);
+    void refuse_sync(const Error& why);
     void go_on_with_sync();
 
     ReplicaShared& shared_;

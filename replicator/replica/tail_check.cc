@@ -17,7 +17,7 @@ bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log,
     return true;
 }
 
-bool TailCheck::answered(const History& theirs, Log& log) {
+Result<bool> TailCheck::answered(const History& theirs, Log& log) {
     if (!search_ || search_->next() != theirs.asked) return false;
     std::optional<LogPoint> ours;
     if (theirs.asked == base_.position.lsn) {
@@ -26,6 +26,8 @@ bool TailCheck::answered(const History& theirs, Log& log) {
         ours = end_;
     } else if (auto header = log.reader()->header_of(theirs.asked)) {
         ours = header->point();
+    } else if (!log.is_lost(header.error(), theirs.asked, theirs.asked)) {
+        return header.error();
     }
     search_->answer(theirs, ours);
     return true;

@@ -23,7 +23,8 @@ class TailCheck {
     bool waiting() const { return waiting_; }
     const LogPoint& end() const { return end_; }  // of this node's history
     // Takes an answer of the primary. False: it belongs to an earlier search.
-    bool answered(const History& theirs, Log& log);
+    // Error: this node's record cannot be read just now.
+    Result<bool> answered(const History& theirs, Log& log);
     // The LSN to ask the primary for; nothing if the search is over or none was needed.
     std::optional<Lsn> question() const;
     // After the search: the records that would be lost; nothing if there are none.
