@@ -304,7 +304,7 @@ void DatabaseFile::follow_control() {
     const ActingAsOwner owner(layout.db);
     // A new block has neither role nor lease until an engine has started on it.
     const Result<NodeFile> node = read_node_file(layout.node());
-    if (!node || tanist::is_copy(layout, *node)) return;
+    if (!node || !describe_copy(layout, *node).empty()) return;
     Result<Control> present = Control::open(layout.control(), !sees_other_boot, true);
     if (!present) return;
     node_role = node->role;
@@ -510,7 +510,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     auto node = read_node_file(file->layout.node());
     if (node.ok()) {
         file->node_role = node->role;
-        file->is_copy = is_copy(file->layout, *node);
+        file->is_copy = TANIST_TRY(is_copy(file->layout, *node));
         if (file->is_copy) return file;
     } else if (node.error().code != Errc::not_found) {
         return explain(file->layout, std::move(node).error());

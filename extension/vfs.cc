@@ -64,7 +64,9 @@ bool is_wal_in_group(const std::string& name) {
     const std::optional<GroupFile> found = find_group(Layout(name.substr(0, name.rfind('-'))));
     if (!found) return false;
     const Result<NodeFile> node = read_node_file(found->group.node());
-    return node && !is_copy(found->group, *node);
+    if (!node) return false;
+    const Result<bool> copy = is_copy(found->group, *node);
+    return !copy || !*copy;
 }
 
 int file_close(sqlite3_file* file) noexcept {

@@ -21,7 +21,8 @@ constexpr std::string_view kLockSuffix = "-tanist/ship.lock";
 bool has_role(const std::string& db, Role role) {
     const ActingAsOwner owner(db);
     Result<NodeFile> node = read_node_file(Layout(db).node());
-    return node && !is_copy(Layout(db), *node) && (role == Role::unknown || node->role == role);
+    return node && describe_copy(Layout(db), *node).empty() &&
+           (role == Role::unknown || node->role == role);
 }
 
 std::set<std::string> databases_here(Role role) {

@@ -114,12 +114,14 @@ Status write_node_file(const std::string& path, const NodeFile& node) {
     return replace_file(path, view_of(text));
 }
 
-bool is_copy(const Layout& layout, const NodeFile& node) {
-    return !is_place(layout.directory, node.place);
+Result<bool> is_copy(const Layout& layout, const NodeFile& node) {
+    return !TANIST_TRY(is_place(layout.directory, node.place));
 }
 
 std::string describe_copy(const Layout& layout, const NodeFile& node) {
-    if (!is_copy(layout, node)) return "";
+    const Result<bool> copy = is_copy(layout, node);
+    if (!copy) return copy.error().message;
+    if (!*copy) return "";
     const std::string keep =
         "; if it was moved here or restored, or an earlier version made it: tanist init --keep " +
         layout.argument();

@@ -46,8 +46,8 @@ Result<NodeFile> read_node_file(const std::string& path);
 Status write_node_file(const std::string& path, const NodeFile& node);
 
 // True if the directory is a copy: it is not where the node file says. Also true if the node file
-// records no place, as in earlier versions.
-bool is_copy(const Layout& layout, const NodeFile& node);
+// records no place, as in earlier versions. io: as is_place().
+Result<bool> is_copy(const Layout& layout, const NodeFile& node);
 // Cause and remedy for a copy, as one sentence. "" if the directory is not a copy.
 std::string describe_copy(const Layout& layout, const NodeFile& node);
 

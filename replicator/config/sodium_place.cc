@@ -18,10 +18,11 @@ namespace tanist {
 namespace {
 
 // Includes the birth time of a symbolic link. A copied link leads to the original's directory. A
-// link from an archive may lead to a directory whose birth time is public.
+// link from an archive may lead to a directory whose birth time is public. "": not known.
 std::string birth_with_link(const std::string& directory) {
     const std::string named = birth_of(directory);
     const std::string reached = birth_of(directory + "/.");
+    if (named.empty() || reached.empty()) return "";
     return named == reached ? named : named + ">" + reached;
 }
 
@@ -85,13 +86,15 @@ std::string place_of(const std::string& directory, const std::string& recorded) 
     return start + proof_of(path);
 }
 
-bool is_place(const std::string& directory, const std::string& recorded) {
+Result<bool> is_place(const std::string& directory, const std::string& recorded) {
     const std::string birth = birth_with_link(directory);
     if (!birth.empty() && recorded.starts_with(birth + " ") &&
         !are_other_subvolumes(recorded, subvolume_of(directory)))
         return true;
     const std::string proof = proof_of(machine_and_path(directory));
-    return !proof.empty() && recorded.ends_with(" " + proof);
+    if (!proof.empty() && recorded.ends_with(" " + proof)) return true;
+    if (!birth.empty()) return false;
+    return Error{Errc::io, "cannot tell whether " + directory + " is a copy, because statx fails"};
 }
 
 bool is_other_directory(const std::string& place, const std::string& later_place) {

@@ -46,7 +46,8 @@ bool is_new_directory(const std::string& directory);
 std::string place_of(const std::string& directory, const std::string& recorded = "");
 // True if `directory` is the one for which place_of() returned `recorded`. It may have been
 // renamed, moved with its disk, or restored in place. False: it was copied or unpacked.
-bool is_place(const std::string& directory, const std::string& recorded);
+// io: the directory cannot be examined just now.
+Result<bool> is_place(const std::string& directory, const std::string& recorded);
 // True if two results of place_of() are of different directories, as after a restore. A rename
 // keeps the directory.
 bool is_other_directory(const std::string& place, const std::string& later_place);

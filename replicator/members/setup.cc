@@ -148,14 +148,14 @@ Result<File> lock_directory(const std::string& directory) {
 Result<NodeFile> find_node(const Layout& layout) {
     TANIST_TRY(check_directory(layout.db, layout.directory));
     Result<NodeFile> node = read_node_file(layout.node());
-    if (node && !is_copy(layout, *node)) return node;
+    if (node && describe_copy(layout, *node).empty()) return node;
     if (!node && (node.error().code != Errc::not_found || !path_exists(layout.directory))) {
         return node.error().code == Errc::not_found ? NodeFile{} : node;
     }
     // Another process may be setting the directory up.
     File lock = TANIST_TRY(lock_directory(layout.directory));
     node = read_node_file(layout.node());
-    if (node && !is_copy(layout, *node)) return node;
+    if (node && !TANIST_TRY(is_copy(layout, *node))) return node;
     if (!node) return begin_anew(layout);
     const bool follows = node->role == Role::replica || node->role == Role::witness;
     if (!follows || node->place.empty()) return refuse_copy(layout, *node).error();

@@ -98,7 +98,8 @@ Exit run_init(const Options& options) {
     Result<NodeFile> before = read_node_file(layout.node());
     std::string set_aside;
     const bool was_replica = before && before->role == Role::replica;
-    const bool is_new = before ? is_copy(layout, *before) : before.error().code == Errc::not_found;
+    const bool is_new =
+        TANIST_TRY(before ? is_copy(layout, *before) : before.error().code == Errc::not_found);
     if (is_new && layout.is_group())
         TANIST_TRY(check_files_of_former_replica(linked_sqlite(), layout));
     if (is_new && before) {

@@ -101,7 +101,7 @@ Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
     moment.file = TANIST_TRY(SharedLock::open(layout.db));
     moment.overwrites.follow(moment.file);
     const Result<NodeFile> node = read_node_file(layout.node());
-    if (!node || is_copy(layout, *node)) return moment.begin();
+    if (!node || TANIST_TRY(is_copy(layout, *node))) return moment.begin();
     if (node->role == Role::replica) return begin_on_replica(layout, moment);
     TANIST_TRY(moment.begin());
     moment.position = captured_position(layout, moment.pages->shows());

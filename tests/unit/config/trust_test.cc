@@ -87,10 +87,10 @@ TEST_CASE_FIXTURE(Database,
                   "trust: a directory stays in its place when it is renamed, not copied") {
     const std::string place = place_of(directory);
     fs::rename(directory, dir.path("renamed"));
-    CHECK(is_place(dir.path("renamed"), place));
+    CHECK(*is_place(dir.path("renamed"), place));
     fs::copy(dir.path("renamed"), dir.path("copied"));
-    CHECK_FALSE(is_place(dir.path("copied"), place));
-    CHECK_FALSE(is_place(directory, ""));
+    CHECK_FALSE(*is_place(dir.path("copied"), place));
+    CHECK_FALSE(*is_place(directory, ""));
 }
 
 TEST_CASE_FIXTURE(Database, "trust: a directory that is restored where it was is in its place") {
@@ -98,7 +98,7 @@ TEST_CASE_FIXTURE(Database, "trust: a directory that is restored where it was is
     const std::string place = place_of(directory);
     fs::rename(directory, dir.path("lost"));
     fs::create_directory(directory);
-    CHECK(is_place(directory, place));
+    CHECK(*is_place(directory, place));
 }
 
 TEST_CASE_FIXTURE(Database, "trust: a user who knows the path cannot name the place in advance") {
@@ -110,16 +110,16 @@ TEST_CASE_FIXTURE(Database, "trust: a user who knows the path cannot name the pl
         return place_of(directory);
     }();
     fs::create_directory(directory);
-    CHECK_FALSE(is_place(directory, forged));
+    CHECK_FALSE(*is_place(directory, forged));
 }
 
 TEST_CASE_FIXTURE(Database, "trust: a link has a place of its own, which its copy lacks") {
     fs::create_symlink(directory, dir.path("link"));
-    CHECK_FALSE(is_place(dir.path("link"), place_of(directory)));
+    CHECK_FALSE(*is_place(dir.path("link"), place_of(directory)));
     const std::string place = place_of(dir.path("link"));
-    CHECK(is_place(dir.path("link"), place));
+    CHECK(*is_place(dir.path("link"), place));
     fs::copy_symlink(dir.path("link"), dir.path("copied"));
-    CHECK_FALSE(is_place(dir.path("copied"), place));
+    CHECK_FALSE(*is_place(dir.path("copied"), place));
 }
 
 TEST_CASE_FIXTURE(Database, "trust: each open checks the file and the directory that it finds") {
