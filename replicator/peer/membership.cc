@@ -177,8 +177,8 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
                        layout.argument() + " --to MEMBER");
     }
     const Result<Settings> file = read_settings(layout.settings());
-    if (member->plain && !command.force && !engine_lives(layout.ship_lock()) && file &&
-        std::ranges::count(file->replicas, member->endpoint) != 0)
+    if (member->plain && !command.force && !TANIST_TRY(is_ship_lock_held(layout.ship_lock())) &&
+        file && std::ranges::count(file->replicas, member->endpoint) != 0)
         return comes_back(member->endpoint);
     const Member removed = *member;
     std::erase(list.nodes, removed);

@@ -215,6 +215,8 @@ EngineSign engine_sign(const ControlBlock& block);
 // True while a process holds the flock of ship.lock. Opens and closes its own descriptor. The check
 // takes a shared flock for an instant. A process that wants the exclusive flock must therefore
 // retry for a moment before it concludes that another engine has it.
+Result<bool> is_ship_lock_held(const std::string& ship_lock_path);
+// The same, and false after an error. A step that would harm a living engine must not rely on it.
 bool engine_lives(const std::string& ship_lock_path);
 // If no process holds that flock, sets `engine_state` to none and ends the lease. A copied block
 // says that an engine runs, and no death notice ever corrects it.

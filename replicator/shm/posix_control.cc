@@ -210,11 +210,15 @@ bool Control::nobody_present() {
     return yes;
 }
 
-bool engine_lives(const std::string& ship_lock_path) {
+Result<bool> is_ship_lock_held(const std::string& ship_lock_path) {
     auto file = File::open(ship_lock_path, File::Mode::read);
-    if (!file.ok()) return false;
-    auto free = file->try_lock(false);
-    return free.ok() && !*free;
+    if (!file && file.error().code != Errc::not_found) return file.error();
+    return file && !TANIST_TRY(file->try_lock(false));
+}
+
+bool engine_lives(const std::string& ship_lock_path) {
+    const Result<bool> held = is_ship_lock_held(ship_lock_path);
+    return held && *held;
 }
 
 // No engine can start while this process has the shared lock.

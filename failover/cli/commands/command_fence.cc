@@ -112,7 +112,8 @@ Exit run_degrade(const Options& options) {
 Exit run_hold(const Options& options) {
     if (const Layout layout(options.target); options.is_here()) {
         const Result<NodeFile> node = read_node_file(layout.node());
-        if (node && node->role == Role::replica && !engine_lives(layout.ship_lock()))
+        if (node && node->role == Role::replica &&
+            !TANIST_TRY(is_ship_lock_held(layout.ship_lock())))
             return hold_without_daemon(options, layout);
     }
     const Json result = TANIST_TRY(command_node(options, Kind::hold, kHoldPatience));

@@ -91,7 +91,7 @@ Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile no
     if (node.role == Role::fenced)
         return refused(
             "a new key needs a new epoch, which a fenced node must not begin; unfence it first");
-    if (engine_lives(layout.ship_lock())) {
+    if (TANIST_TRY(is_ship_lock_held(layout.ship_lock()))) {
         return Error{Errc::busy, "a tanistd or engine serves " + layout.named() +
                                      " under the old key; stop it first"};
     }
