@@ -121,8 +121,8 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     return json;
 }
 
-std::vector<std::string> select_saved(const Options& options) {
-    std::vector<std::string> paths = list_diverged(Layout(options.target));
+Result<std::vector<std::string>> select_saved(const Options& options) {
+    std::vector<std::string> paths = TANIST_TRY(list_diverged(Layout(options.target)));
     std::erase_if(paths, [&](const std::string& path) {
         return !options.only.empty() && !is_copy_of(path, options.only);
     });
@@ -147,13 +147,11 @@ Exit print_saved(const Options& options, const Json& list, const std::string& sh
 
 Exit list_saved_databases(const Options& options) {
     const Layout layout(options.target);
-    // list_diverged() takes a folder that cannot be read for an empty one.
-    const auto readable = list_directory(layout.diverged_files());
-    if (!readable && readable.error().code != Errc::not_found) return readable.error();
+    const std::vector<std::string> paths = TANIST_TRY(select_saved(options));
     const Result<Patterns> patterns = Patterns::read(layout);
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
-    for (const std::string& path : select_saved(options)) {
+    for (const std::string& path : paths) {
         const std::string file = base_name(path);
         const std::string flat = file.substr(file.find('-') + 1);
         // A name may have a % of its own, so only the group's directories get their slashes back.

@@ -14,7 +14,7 @@ void print_patterns(const Layout& layout);
 // Compares this machine's files with its pack. Without --json, also prints the result.
 Result<Json> verify_files(const Layout& layout, const Options& options);
 // The paths of what this node has saved; with `only`, of that database.
-std::vector<std::string> select_saved(const Options& options);
+Result<std::vector<std::string>> select_saved(const Options& options);
 // Prints the result of `diverged list`. The list is not complete while this former primary has yet
 // to compare its commits with those of its successor.
 Exit print_saved(const Options& options, const Json& list, const std::string& shown);

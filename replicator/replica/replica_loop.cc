@@ -72,7 +72,9 @@ void ReplicaLoop::run() {
 void ReplicaLoop::report_diverged() {
     const ReceiverView view = receiver_->view();
     if (view.link == 0) return;
-    const std::pair report(view.session, list_diverged(shared_.layout).size());
+    const auto saved = list_diverged(shared_.layout);
+    if (!saved) return;
+    const std::pair report(view.session, saved->size());
     if (std::exchange(diverged_reported_, report) == report) return;
     send(view.link,
          {{.session = view.session, .epoch = view.epoch, .lsn = {}}, DivergedHave{report.second}});

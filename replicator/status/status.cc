@@ -358,6 +358,12 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
     return ok_status();
 }
 
+void add_notice(Json& json, const std::string& sentence) {
+    if (sentence.empty()) return;
+    const std::string before = text(json, "notice");
+    json["notice"] = before.empty() ? sentence : before + "; also, " + sentence;
+}
+
 // Diverged commits stop nothing, so they are a question and no problem. Requires: add_members().
 void add_diverged(Json& json, const Layout& layout, Role role) {
     DivergedOfMembers others;
@@ -369,19 +375,15 @@ void add_diverged(Json& json, const Layout& layout, Role role) {
         holders.push_back({{"name", name}, {"self", self}, {"sets", sets}});
         names += (names.empty() ? "" : ", ") + (self ? "this node" : name);
     };
-    add("", true, list_diverged(layout).size());
+    const auto saved = list_diverged(layout);
+    if (!saved) add_notice(json, saved.error().message);
+    if (saved) add("", true, saved->size());
     for (const Json& member : at(json, "members"))
         add(text(member, "name"), false, others[text(member, "name")]);
     json["diverged"] = holders;
     json["question"] = names.empty() ? ""
                                      : "commits that the primary lacks are saved on " + names +
                                            ": apply them, or drop them?";
-}
-
-void add_notice(Json& json, const std::string& sentence) {
-    if (sentence.empty()) return;
-    const std::string before = text(json, "notice");
-    json["notice"] = before.empty() ? sentence : before + "; also, " + sentence;
 }
 
 // The folder is hidden, so an operator would not find it. "": the disk has room.

@@ -153,7 +153,7 @@ Exit run_diverged_show(const Options& options) {
 Exit run_diverged_drop(const Options& options) {
     const Layout layout(options.target);
     TANIST_TRY(read_set_up_node(layout));
-    const std::vector<std::string> paths = select_saved(options);
+    const std::vector<std::string> paths = TANIST_TRY(select_saved(options));
     if (!paths.empty() && !options.yes) {
         if (!options.json) {
             print_line("These commits may exist nowhere else, and would be deleted:");

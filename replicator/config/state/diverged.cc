@@ -17,11 +17,11 @@ bool has_commits(const std::string& tail) {
 
 }  // namespace
 
-std::vector<std::string> list_diverged(const Layout& layout) {
+Result<std::vector<std::string>> list_diverged(const Layout& layout) {
     const std::string folder = layout.is_group() ? layout.diverged_files() : layout.diverged();
     const Result<std::vector<std::string>> names = list_directory(folder);
     std::vector<std::string> paths;
-    if (!names) return paths;
+    if (!names) return names.error().code == Errc::not_found ? paths : names;
     for (const std::string& name : *names) {
         const std::string path = folder + "/" + name;
         const bool is_database =

@@ -13,7 +13,7 @@
 namespace tanist {
 
 // The paths of this node's saved tails that have commits. In a group: of its saved databases.
-std::vector<std::string> list_diverged(const Layout& layout);
+Result<std::vector<std::string>> list_diverged(const Layout& layout);
 
 using DivergedOfMembers = std::map<std::string, uint64_t>;  // by name; no value is zero
 
