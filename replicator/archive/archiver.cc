@@ -36,7 +36,7 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const UtcTime began =
         catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
-    RestoredMark mark = read_restored_mark(db);
+    RestoredMark mark = TANIST_TRY(read_restored_mark(db));
     // A node that keeps its directory through a restore continues its history.
     if (mark.history == history.group()) mark = {};
     if (!origin) origin = Origin{began, "", mark.history, mark.end};
@@ -55,11 +55,10 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
 Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
                          const std::string& db) {
     if (history.key() != 0) return ok_status();
-    const GroupId parent = read_restored_mark(db).history;
-    const Catalog before =
-        TANIST_TRY(catalog.logs.empty() && !parent.is_zero()
-                       ? history.sibling(parent).list(HistoryFolder::Extent::recent)
-                       : catalog);
+    const GroupId parent =
+        catalog.logs.empty() ? TANIST_TRY(read_restored_mark(db)).history : GroupId();
+    const Catalog before = TANIST_TRY(
+        !parent.is_zero() ? history.sibling(parent).list(HistoryFolder::Extent::recent) : catalog);
     if (before.logs.empty() || before.tip()->key == 0) return ok_status();
     return refused(
         "the archive is encrypted, and this node would write plain text; set "

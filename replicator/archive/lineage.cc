@@ -232,28 +232,30 @@ void mark_restored(const File& file, GroupId history) {
 }
 
 Status mark_restored_group(const std::string& directory) {
-    const GroupId history = read_restored_mark(directory + Layout::kPack).history;
+    const GroupId history = TANIST_TRY(read_restored_mark(directory + Layout::kPack)).history;
     if (history.is_zero()) return ok_status();
     const File file = TANIST_TRY(File::open(directory + Patterns::kOfCopy, File::Mode::write));
     set_attribute(file.fd(), kRestoredAttribute, to_string(history));
     return sync_file_and_name(file.path());
 }
 
-RestoredMark read_restored_mark(const std::string& path) {
-    std::string text = read_attribute(path, kRestoredAttribute);
+Result<RestoredMark> read_restored_mark(const std::string& path) {
+    std::string text = TANIST_TRY(read_attribute(path, kRestoredAttribute));
     const Result<Bytes> file = read_file(Layout(path).restored(), kMarkBytesMax);
+    if (!file && file.error().code == Errc::io) return file.error();
     const std::string kept = file ? std::string(file->begin(), file->end()) : "";
     if (text.empty()) text = kept;
     if (text.empty() && path.ends_with(Layout::kPack))
-        text = read_attribute(directory_of(path) + Patterns::kOfCopy, kRestoredAttribute);
+        text =
+            TANIST_TRY(read_attribute(directory_of(path) + Patterns::kOfCopy, kRestoredAttribute));
     const std::optional<GroupId> history = from_hex<GroupId>(text.substr(0, text.find(' ')));
-    if (!history) return {};
-    const Result<FileStat> wal = stat_path(path + "-wal");
+    if (!history) return RestoredMark{};
+    const FileStat wal = TANIST_TRY(stat_if_there(path + "-wal"));
     const std::string before_end = to_string(*history) + " ";
     const auto end =
         parse_position(kept.starts_with(before_end) ? kept.substr(before_end.size()) : "");
-    return {*history, text == mark_text(path, *history) && (!wal || wal->bytes == 0),
-            end.value_or(Position{})};
+    return RestoredMark{*history, text == mark_text(path, *history) && wal.bytes == 0,
+                        end.value_or(Position{})};
 }
 
 }  // namespace tanist

@@ -64,6 +64,6 @@ struct RestoredMark {
 void mark_restored(const File& file, GroupId history);
 // A restored group keeps no pack. So this copies the mark of its pack to Patterns::kOfCopy.
 Status mark_restored_group(const std::string& directory);
-RestoredMark read_restored_mark(const std::string& path);
+Result<RestoredMark> read_restored_mark(const std::string& path);
 
 }  // namespace tanist

@@ -21,7 +21,7 @@ std::string subvolume_of(const std::string& directory);
 void overwrite_in_place(const File& empty);
 // Extended attributes, xattr(7). If the file system keeps none, nothing is set and "" is read.
 void set_attribute(int fd, const char* name, const std::string& value);
-std::string read_attribute(const std::string& path, const char* name);
+Result<std::string> read_attribute(const std::string& path, const char* name);
 
 // Writes large ranges of a new file with O_DIRECT, which saves a copy and evicts nothing. If the
 // file system refuses that, or a range is not aligned, the write goes through the cache. One thread

@@ -8,6 +8,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <cerrno>
+
 #include "replicator/os/disk.h"
 
 namespace tanist {
@@ -61,9 +63,11 @@ void set_attribute(int fd, const char* name, const std::string& value) {
     ::fsetxattr(fd, name, value.data(), value.size(), 0);
 }
 
-std::string read_attribute(const std::string& path, const char* name) {
+Result<std::string> read_attribute(const std::string& path, const char* name) {
     char value[256];
     const ssize_t bytes = ::getxattr(path.c_str(), name, value, sizeof value);
+    if (bytes < 0 && (errno == EIO || errno == ENOMEM))
+        return Error{Errc::io, "cannot read the attributes of " + path};
     return bytes < 0 ? "" : std::string(value, static_cast<size_t>(bytes));
 }
 

@@ -32,7 +32,7 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
 }  // namespace
 
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace) {
-    if (read_restored_mark(layout.db).unchanged) return follow_with_restored(layout);
+    if (TANIST_TRY(read_restored_mark(layout.db)).unchanged) return follow_with_restored(layout);
     if (layout.is_group() && !replace && !holds_replica(layout.db))
         TANIST_TRY(refuse_databases(layout));
     return set_up_replica(layout, replace || holds_replica(layout.db));
