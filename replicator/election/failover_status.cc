@@ -8,6 +8,8 @@
 namespace tanist {
 namespace {
 
+constexpr size_t kShortProblemBytes = 400;
+
 const char* to_string(failover::GateState state) {
     return name_in(std::array{"closed", "waiting", "open"}, state);
 }
@@ -270,6 +272,14 @@ std::string failover_status(const FailoverFacts& facts) {
     // A cut text would be no JSON. Only people read these parts.
     for (Json& voter : json["voters"]) voter["endpoint"] = "(see the members)";
     json["refusals"].clear();
+    // The problem may name each voter.
+    if (const std::string problem = json["problem"]; problem.size() > kShortProblemBytes)
+        json["problem"] = problem.substr(0, kShortProblemBytes) + " ...";
+    // Commands find a voter by its name, so names go last.
+    for (Json& voter : json["voters"]) {
+        if (json_line(json).size() < kFailoverTextBytes) break;
+        voter["name"] = voter["endpoint"];
+    }
     return json_line(json);
 }
 
