@@ -8,6 +8,7 @@ import unlisted_cases
 from bad_block_cases import says, spoil
 from groups import *
 from sync_cases import A, B, set_up, start
+from voter_cases import elect
 from waiting_cases import three_nodes
 
 SEGMENTS = '*/log/0*'
@@ -211,3 +212,109 @@ def a_lack_of_descriptors_hides_no_living_primary(lab):
         if 'a living primary' not in (why := lab.must('promote', B, '--dry-run')['plan']['impossible']):
             break
     assert 'cannot ask' in why
+
+
+@case
+def a_failed_call_lets_no_forced_promotion_pass_a_living_primary(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create(A), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1)
+    for _ in each_failure('read:*/b/*/identity'):
+        assert 'error' in lab.tanist('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+
+
+@case
+def a_failed_call_lets_no_recovery_pass_a_member(lab):
+    elect(lab, 'abc', 'durable:1'), lab.kill('c', 'b', 'a'), os.remove('c/.group-tanist/ballot'), lab.start('b')
+    lab.start('c'), eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('lost_ballot'))
+    os.rename('c/.group-tanist/identity', 'away')
+    assert 'cannot ask' in str(lab.tanist('recover', 'c', '--accept-suspect', '--yes').get('error'))
+
+
+def fails_beside_replica(lab, *command):
+    create(A), set_up(lab), os.symlink('0 open:*/ship.lock', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'Too many open' in str(lab.tanist(*command).get('error'))
+
+
+@case
+def a_failed_call_confirms_no_hold_that_the_daemon_lacks(lab):
+    fails_beside_replica(lab, 'hold', B)
+
+
+@case
+def a_failed_call_replaces_no_key_of_a_running_daemon(lab):
+    fails_beside_replica(lab, 'keys', 'rotate', B)
+
+
+def rename_primary(lab):
+    """Only the birth of its directory then shows that it is no copy, as on a machine without an id."""
+    create(A), lab.must('init', A), os.rename('a', 'c')
+
+
+@case
+def a_failed_call_lets_no_init_take_a_primary_for_a_copy(lab):
+    rename_primary(lab), os.symlink('1 statx:*-tanist', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'error' in lab.tanist('init', 'c/x.db') and not glob.glob('c/*-copied')
+
+
+@case
+def a_failed_call_sets_no_replica_aside_as_a_copy(lab):
+    create(A), set_up(lab), lab.stop('b'), os.rename('b', 'c'), os.symlink('0 statx:*-tanist', 'fails'), start_failing(lab, 'c')
+    assert not glob.glob('c/*-copied')
+
+
+@case
+def a_failed_call_makes_no_replica_of_a_restored_file_with_new_commits(lab):
+    archive_cases.set_up(lab), lab.wait_archived(A), os.mkdir('b'), lab.must('restore', 'archive', B)
+    with stock(B) as db:
+        insert(db, 1), os.symlink('0 stat:*/x.db-wal', 'fails')
+        with lab.failing_disk(CALL_FAILS='fails'), contextlib.suppress(AssertionError):
+            start(lab, 'b')
+    assert not is_read_only(B)
+
+
+@case
+def a_failed_call_does_not_pass_for_no_diverged_commits(lab):
+    create(A), set_up(lab), os.symlink('diverged', B + '-tanist/diverged')
+    assert 'cannot list' in lab.must('status', B)['notice'] and 'error' in lab.tanist('diverged', 'drop', B, '--yes')
+
+
+def saves_only_its_lost_commit(lab, failing):
+    """The former primary is a replica before the new one reaches it, at z.sock."""
+    small = '--log-segment-bytes', '1MiB'
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create(A), lab.must('init', A), start(lab, 'b', *small), lab.add(A, 'b'), start(lab, 'a', *small)
+        (db := lab.waiting(A, 'applied:1')).executescript('INSERT INTO t VALUES(1);' * 20 + MANY_SEGMENTS), db.close(), lab.kill('b')
+        (db := lab.connect(A)).executescript('INSERT INTO t VALUES(2); SELECT tanist_position()'), db.close(), lab.kill('a')
+        start(lab, 'b', *small), lab.fail_over(new=B), lab.must('members', 'move', B, lab.endpoint('a'), lab.endpoint('z'))
+        eventually(lambda: 'a.sock' not in str(lab.must('status', B)['replicas'])), start(lab, 'a', *small)
+    eventually(lambda: lab.must('status', A)['role'] == 'replica'), (saved := lambda: lab.must('diverged', 'list', A)['diverged'])
+    os.symlink('0 open:*' + min(glob.glob(failing + '-tanist/log/0*')), 'fails'), os.symlink('a.sock', 'z.sock')
+    eventually(lambda: saved() or 'Too many open' in lab.problems(A) + str(lab.must('status', B)['replicas']))
+    os.remove('fails'), become_equal('b', 'a'), eventually(lambda: not lab.problems(A))
+    assert [tail['commits'] for tail in saved()] == [1]
+
+
+@case
+def a_failed_call_of_the_new_primary_adds_no_diverged_commits(lab):
+    saves_only_its_lost_commit(lab, B)
+
+
+@case
+def a_failed_call_of_the_former_primary_adds_no_diverged_commits(lab):
+    saves_only_its_lost_commit(lab, A)
+
+
+@case
+def a_failed_call_admits_no_primary_of_another_user(lab):
+    if os.getuid() != 0:
+        raise Skipped('it needs two users')
+    os.chmod('.', 0o755), create(A, 1), subprocess.run(['chown', '-R', 'nobody:', 'a']), lab.must('init', A)
+    os.mkdir('b'), create(B, 7)
+    with lab.failing_disk(CALL_FAILS='fails'):
+        replica = lab.spawn_on('b', [lab.build + '/tanistd', '--db', B, '--replace', '--listen', 'tcp://127.0.0.1:*'], 'b.log')
+    endpoint = replica.stdout.readline().split()[-1]
+    os.symlink('0 stat:*/x.db', 'fails'), lab.spawn_on('a', [lab.build + '/tanistd', '--db', A, '--replicas', endpoint], 'a.log')
+    eventually(lambda: 'needs keys' in open('a.log').read() or 'connected to' in open('b.log').read())
+    assert 'connected to' not in open('b.log').read()

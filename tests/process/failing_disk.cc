@@ -12,7 +12,8 @@
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
-//   with 0 each one does. The names are open (EMFILE), read and stat (EIO). A new N counts anew.
+//   with 0 each one does. The names are open (EMFILE), read, stat (EIO) and statx (ENOMEM).
+//   A new N counts anew.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -134,6 +135,12 @@ extern "C" int openat(int directory, const char* name, int flags, ...) {
 extern "C" int stat(const char* path, struct stat* out) noexcept {
     if (is_chosen(std::string("stat:") + path)) return fail();
     return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
+}
+
+extern "C" int statx(int directory, const char* path, int flags, unsigned mask,
+                     struct statx* out) noexcept {
+    if (is_chosen(std::string("statx:") + path)) return fail(ENOMEM);
+    return real(statx, "statx")(directory, path, flags, mask, out);
 }
 
 extern "C" int renameat2(int from_fd, const char* from, int to_fd, const char* to,
