@@ -318,3 +318,22 @@ def a_failed_call_admits_no_primary_of_another_user(lab):
     os.symlink('0 stat:*/x.db', 'fails'), lab.spawn_on('a', [lab.build + '/tanistd', '--db', A, '--replicas', endpoint], 'a.log')
     eventually(lambda: 'needs keys' in open('a.log').read() or 'connected to' in open('b.log').read())
     assert 'connected to' not in open('b.log').read()
+
+
+@case
+def a_failed_call_lets_no_restart_complete_a_failed_unfence(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create(A), set_up(lab), lab.must('fence', A)
+    for _ in each_failure('fsync:*/a/x.db-tanist'):
+        if 'error' in lab.tanist('unfence', A):
+            assert 'role = "fenced"' in open(A + '-tanist/node').read()
+
+
+@case
+def a_failed_call_does_not_leave_the_primary_of_a_failed_switchover_superseded(lab):
+    with lab.failing_disk(CALL_FAILS='fails', SYNCS_HANG='hang'):
+        create(A), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1), os.symlink('/a/*/node.new-*', 'hang')
+    answer = beside(lab.tanist, 'switchover', A, '--to', 'b')
+    eventually(lambda: os.path.lexists('hang.seen')), os.symlink('0 fsync:*/a/x.db-tanist', 'fails'), os.remove('hang')
+    assert 'error' in answer.result() and 'superseded_by' not in lab.must('status', A)
+    os.remove('fails'), insert(lab.waiting(A), 2), lab.kill('a'), start(lab, 'a'), insert(lab.waiting(A), 3), shows(B, 1, 2, 3)

@@ -12,7 +12,7 @@
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
-//   with 0 each one does. The names are open (EMFILE), read, stat (EIO) and statx (ENOMEM).
+//   with 0 each one does. The names are open (EMFILE), read, stat, fsync (EIO), statx (ENOMEM).
 //   A new N counts anew.
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -93,6 +93,10 @@ extern "C" int fdatasync(int fd) {
     const char* order = std::getenv("TANIST_SYNC_FAILS");
     const bool fails = order != nullptr && is_log && ::unlink(order) == 0;
     return fails ? fail() : real(fdatasync, "fdatasync")(fd);
+}
+
+extern "C" int fsync(int fd) {
+    return is_chosen("fsync:" + path_of(fd)) ? fail() : real(fsync, "fsync")(fd);
 }
 
 extern "C" ssize_t pread64(int fd, void* out, size_t count, off_t offset) {

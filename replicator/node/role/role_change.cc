@@ -300,7 +300,7 @@ Status RoleChange::unfence(const std::string& who, bool force) {
     TANIST_TRY(hold.set_writable(true));
     NodeFile next = role_.file();
     next.role = Role::primary;
-    if (auto written = role_.write(next); !written) {
+    if (auto written = role_.write_or_restore(next); !written) {
         mark_pending_ = true;  // the node stays fenced, so the mark must be written again
         return std::move(written).error();
     }
@@ -354,7 +354,7 @@ Status RoleChange::give_up(Epoch successor) {
     NodeFile next = role_.file();
     next.role = Role::fenced;
     next.superseded_by = successor;
-    return role_.write(next);
+    return role_.write_or_restore(next);
 }
 
 void RoleChange::give_way(const std::string& why, const std::string& successor) {

@@ -18,6 +18,16 @@ Status RunningRole::write(NodeFile next) {
     return ok_status();
 }
 
+Status RunningRole::write_or_restore(NodeFile next) {
+    const bool was_outdated = may_be_outdated_;
+    const Status written = write(std::move(next));
+    if (!written && !was_outdated) {
+        may_be_outdated_ = false;
+        replace_older_file();
+    }
+    return written;
+}
+
 void RunningRole::set_file(NodeFile next) {
     std::lock_guard lock(mutex_);
     file_ = std::move(next);

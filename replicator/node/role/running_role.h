@@ -31,6 +31,9 @@ class RunningRole {
     const NodeFile& file() const { return file_; }
     // Writes the node file before other threads can read the new epoch.
     Status write(NodeFile next);
+    // For a change that is given up after an error. A write may fail after its rename, so this
+    // then puts the former role back. If that fails, replace_older_file() does it later.
+    Status write_or_restore(NodeFile next);
     // Shows the role to applications, which obey it at once, and to other threads.
     void show(Role next);
     // A replica's network thread writes new cluster ids and epochs to the node file. After an error
