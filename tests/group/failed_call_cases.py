@@ -337,3 +337,12 @@ def a_failed_call_does_not_leave_the_primary_of_a_failed_switchover_superseded(l
     eventually(lambda: os.path.lexists('hang.seen')), os.symlink('0 fsync:*/a/x.db-tanist', 'fails'), os.remove('hang')
     assert 'error' in answer.result() and 'superseded_by' not in lab.must('status', A)
     os.remove('fails'), insert(lab.waiting(A), 2), lab.kill('a'), start(lab, 'a'), insert(lab.waiting(A), 3), shows(B, 1, 2, 3)
+
+
+@case
+def a_failed_call_of_the_elected_node_leads_to_another_election(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        elect(lab, 'abc', 'durable:1'), lab.streams(old := lab.leader(), 2), insert(lab.waiting(old + '/x.db', 'applied:2'), 1)
+    lab.kill(old), os.symlink('1 open:*/.group-wal', 'fails'), eventually(lambda: os.path.lexists('fails.seen')), os.remove('fails')
+    insert(lab.waiting((new := lab.leader()) + '/x.db'), 2), eventually(lambda: 'Too many open' not in lab.problems(new))
+    assert values(new + '/x.db') == [1, 2]

@@ -525,6 +525,8 @@ Status RoleChange::become_primary(Epoch next) {
     const bool is_replica = role_.file().role == Role::replica;
     Status served = is_replica ? role_.start_replica() : finish_opening();
     if (!served) role_.end_daemon(served.error());
+    // A voter's engine now holds no epoch and ships nothing, so its lease must end.
+    if (site_.host.epoch_guard().votes()) return done;
     return served && role_.file().role == Role::primary ? served : done;
 }
 
