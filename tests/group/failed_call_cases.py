@@ -346,3 +346,12 @@ def a_failed_call_of_the_elected_node_leads_to_another_election(lab):
     lab.kill(old), os.symlink('1 open:*/.group-wal', 'fails'), eventually(lambda: os.path.lexists('fails.seen')), os.remove('fails')
     insert(lab.waiting((new := lab.leader()) + '/x.db'), 2), eventually(lambda: 'Too many open' not in lab.problems(new))
     assert values(new + '/x.db') == [1, 2]
+
+
+@case
+def a_failed_call_leaves_no_new_primary_read_only(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create(A), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1)
+    os.symlink('2 open:*/b/*/node.new-*', 'fails'), lab.must('switchover', A, '--to', 'b')
+    eventually(lambda: not why_not_opened(lab, B)), shows(A, 1, 1)
+    assert os.path.lexists('fails.seen')
