@@ -36,12 +36,13 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const UtcTime began =
         catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
-    RestoredMark mark = TANIST_TRY(read_restored_mark(db));
+    const bool is_empty = catalog.logs.empty() && catalog.bases.empty();
+    RestoredMark mark;
+    if (!origin || is_empty) mark = TANIST_TRY(read_restored_mark(db));
     // A node that keeps its directory through a restore continues its history.
     if (mark.history == history.group()) mark = {};
     if (!origin) origin = Origin{began, "", mark.history, mark.end};
-    if (!origin->parent.is_zero() && mark.end == Position{} && catalog.logs.empty() &&
-        catalog.bases.empty()) {
+    if (!origin->parent.is_zero() && mark.end == Position{} && is_empty) {
         const Catalog parent =
             TANIST_TRY(history.sibling(origin->parent).list(HistoryFolder::Extent::recent));
         if (const ArchivedFile* tip = parent.tip()) origin->parent_end = tip->last.position;

@@ -272,3 +272,12 @@ def archive_that_fails_does_not_prevent_a_switchover(lab):
     eventually(lambda: lab.tanist('switchover', 'a/x.db', '--to', 'b') and lab.must('status', 'b/x.db')['role'] == 'primary')
     os.remove('fail'), lab.wait_archived('b/x.db')
     assert restored(lab) == [1]
+
+
+@case
+def archive_goes_on_after_a_failover_to_a_node_with_an_unreadable_mark_of_a_restore(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        set_up(lab, 'b')
+    pathlib.Path('b/x.db-tanist/restored').write_text('x'), os.symlink('0 read:*-tanist/restored', 'fails')
+    lab.fail_over(new='b/x.db'), commit(lab, 'b', 1)
+    assert restored(lab) == [1]
