@@ -94,7 +94,8 @@ void Archiver::drain(Nanos patience) {
         changed_.notify_all();
         if (changed_.wait_for(lock, kLogRetryFirst, is_safe)) return;
     }
-    note(NoteLevel::warning, "the archive lacks the last commits; the next start adds them",
+    note(NoteLevel::warning,
+         "the archive lacks the last commits; the next primary adds those in its log",
          {{"database", options_.db}});
 }
 

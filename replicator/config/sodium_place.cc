@@ -94,7 +94,9 @@ Result<bool> is_place(const std::string& directory, const std::string& recorded)
     const std::string proof = proof_of(machine_and_path(directory));
     if (!proof.empty() && recorded.ends_with(" " + proof)) return true;
     if (!birth.empty()) return false;
-    return Error{Errc::io, "cannot tell whether " + directory + " is a copy, because statx fails"};
+    return Error{Errc::io,
+                 "cannot tell whether " + directory +
+                     " is a copy, because statx fails; try again, or allow that system call"};
 }
 
 bool is_other_directory(const std::string& place, const std::string& later_place) {
