@@ -243,6 +243,7 @@ Status Elections::start_manual() {
             site_.layout.argument());
     }
     started_with_ = known.nodes;
+    has_got_message_ = false;
     known.cluster = role_.file().cluster;
     enter_key(known, site_.host.own_endpoint(), self_);
     enter_self(known, site_.layout, self_);
@@ -280,6 +281,7 @@ void Elections::take(failover::event::Received& vote) {
          !voters_.config.votes(self_) || voters_.config.group != role_.file().group);
     if ((does == failover::NodeRole::stopped || outdated) && !start_manual()) return;
     needed_ = boot_now();
+    has_got_message_ = true;
     host_->post(std::move(vote));
 }
 

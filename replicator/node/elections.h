@@ -41,6 +41,7 @@ class Elections {
     // Manual failover: starts a new host with the current members and role. Stops a running host
     // first.
     Status start_manual();
+    bool may_be_electing() const { return host_ && has_got_message_; }  // with manual failover
     void take(failover::event::Received& vote);
     void take(const MemberSaid& said);
     void stop(bool for_good);  // see FailoverHost
@@ -138,6 +139,7 @@ class Elections {
     uint64_t generation_ = 0;           // the number of manual hosts that have stopped
     Instant needed_{0};                 // when a manual host was last needed
     std::vector<Member> started_with_;  // the members of that host
+    bool has_got_message_ = false;      // that host, from another voter
     std::atomic<int> votes_queued_{0};
     RateLimit author_polls_{2s, 4};       // each may hold this thread for a second
     RateLimit revivals_{2s};              // restarts of the host

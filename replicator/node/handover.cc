@@ -153,7 +153,10 @@ Status Handover::execute(PendingCommand& begun) {
 
 Status Handover::ask_voters(PendingCommand& begun) {
     if (elections_.manual()) {
-        TANIST_TRY(elections_.start_manual());
+        // A new host would drop a hand-over to this node, after the old primary gave its epoch up.
+        const bool promotes = begun.asked.kind == Kind::promote && !begun.asked.dry_run;
+        if (promotes || role_.engine() || !elections_.may_be_electing())
+            TANIST_TRY(elections_.start_manual());
         begun.before = role_.file().epoch;
     }
     const FailoverHost* host = elections_.host();

@@ -36,3 +36,16 @@ def monitors_that_ask_at_once_share_one_status(lab):
             [ask(socket, session) for session in range(50)], (before := lab.bytes_read('a'))
         assert [answered_session(socket) for _ in range(50)] == list(range(50))
     assert lab.bytes_read('a') - before < 50 * size
+
+
+@case
+def dry_runs_on_the_successor_do_not_end_a_manual_switchover(lab):
+    create('a/x.db'), lab.cluster()
+    for old, new in ['ab', 'ba'] * 5:
+        switchover = beside(lab.must, 'switchover', old)
+        def repeat(command):
+            while not switchover.done():
+                lab.tanist(command, new, '--dry-run')
+        for loop in [beside(repeat, command) for command in ['promote', 'switchover'] * 2]:
+            loop.result()
+        switchover.result(), lab.streams(new)
