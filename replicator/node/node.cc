@@ -1,6 +1,7 @@
 #include "replicator/node/node.h"
 
 #include <future>
+#include <map>
 
 #include "failover/core/values/message.h"
 #include "replicator/config/commit_settings.h"
@@ -26,6 +27,27 @@ namespace {
 
 constexpr Nanos kPollSoon = 20ms;    // while watching an application, or waiting for answers
 constexpr Nanos kPollEvery = 500ms;  // otherwise
+
+// A dry run waits a second for a silent member, and an election waits for the same thread. So equal
+// dry runs of one round share one answer, and follow the other orders.
+std::vector<NodeOrder> merge_dry_runs(std::vector<NodeOrder> orders) {
+    std::vector<NodeOrder> merged;
+    std::map<std::string, std::vector<node_order::Command>> dry_runs;
+    for (NodeOrder& order : orders) {
+        auto* command = std::get_if<node_order::Command>(&order);
+        if (command != nullptr && command->asked.dry_run)
+            dry_runs[operator_command_json(command->asked)].push_back(std::move(*command));
+        else
+            merged.push_back(std::move(order));
+    }
+    for (const auto& [json, equal] : dry_runs) {
+        const auto answer_all = [commands = equal](const Json& answer) {
+            for (const node_order::Command& command : commands) command.answer(answer);
+        };
+        merged.emplace_back(node_order::Command{equal.front().asked, answer_all});
+    }
+    return merged;
+}
 
 }  // namespace
 
@@ -140,7 +162,7 @@ void Node::handle(node_order::Command& command) {
 void Node::run() {
     while (!stopping_.load()) {
         const bool is_busy = elections_.watches_application() || handover_.is_busy();
-        auto orders = orders_.wait(is_busy ? kPollSoon : kPollEvery);
+        auto orders = merge_dry_runs(orders_.wait(is_busy ? kPollSoon : kPollEvery));
         if (!lost_its_directory()) role_.replace_older_file();
         for (NodeOrder& order : orders) {
             if (stopping_.load()) return;

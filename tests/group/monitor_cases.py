@@ -49,3 +49,11 @@ def dry_runs_on_the_successor_do_not_end_a_manual_switchover(lab):
         for loop in [beside(repeat, command) for command in ['promote', 'switchover'] * 2]:
             loop.result()
         switchover.result(), lab.streams(new)
+
+
+@case
+def dry_runs_that_wait_for_a_silent_member_share_one_plan(lab):
+    lab.cluster()
+    with lab.hanging_thread('a', 'ship'), concurrent.futures.ThreadPoolExecutor(24) as pool:
+        plans = list(pool.map(lambda _: lab.must('promote', 'b', '--dry-run')['plan'], range(24)))
+    assert len({plan['next_epoch'] for plan in plans}) <= 16  # each plan draws a random one
