@@ -34,6 +34,9 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
     // The successor signs its list anew, which would undo every change that it has missed.
     if (member.list != std::pair(list.epoch, list.version))
         return {"lacks the newest member list; it is told soon", kPollAgain};
+    // Without tokens a member accepts a release only from the primary that has greeted it.
+    if (list.voters.empty() && member.may_be_removed)
+        return {"has not heard this primary since its start; it is told soon", kPollAgain};
     if (list.voters.empty()) return {"", Nanos(0)};
     if (!member.votes) return {"does not vote yet; it is told soon who the voters are", kPollAgain};
     if (member.elected != elected) {

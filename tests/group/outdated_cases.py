@@ -247,3 +247,13 @@ def recover_names_the_next_step_if_its_vote_elects_nobody(lab):
     lab.kill('a'), os.remove('c/.group-tanist/ballot'), lab.start('c')
     assert 'force the promotion' in lab.must('recover', 'c', '--accept-suspect', '--yes')['next']
     lab.fail_over(), shows(C, 1)
+
+
+@case
+def no_manual_switchover_begins_to_a_restarted_replica_before_its_greeting(lab):
+    create('a/x.db'), lab.cluster()
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--dry-run'))
+    with lab.hanging_thread('a', 'ship'):
+        lab.stop('b'), lab.start('b')
+        eventually(lambda: 'has not heard' in lab.tanist('switchover', 'a', '--dry-run')['error']['message'])
+    lab.must('switchover', 'a')
