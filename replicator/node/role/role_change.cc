@@ -520,8 +520,9 @@ Status RoleChange::become_primary(Epoch next) {
     Status done = role_.finish_replica();
     if (done) done = nothing_higher_is_kept(next);
     if (done) done = open_as_primary(opening);
-    if (done || (role_.engine() && site_.host.epoch_guard().votes())) return done;
-    if (role_.engine()) role_.stop(0s);  // no election follows that would open its gate
+    if (done) return done;
+    // With manual failover no election follows that would open the gate.
+    if (role_.engine()) return site_.host.epoch_guard().votes() ? done : open_gate(std::nullopt);
     // Serve the role in the node file: normally still replica.
     const bool is_replica = role_.file().role == Role::replica;
     Status served = is_replica ? role_.start_replica() : finish_opening();
