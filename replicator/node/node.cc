@@ -35,10 +35,13 @@ std::vector<NodeOrder> merge_dry_runs(std::vector<NodeOrder> orders) {
     std::map<std::string, std::vector<node_order::Command>> dry_runs;
     for (NodeOrder& order : orders) {
         auto* command = std::get_if<node_order::Command>(&order);
-        if (command != nullptr && command->asked.dry_run)
-            dry_runs[operator_command_json(command->asked)].push_back(std::move(*command));
-        else
+        if (command == nullptr || !command->asked.dry_run) {
             merged.push_back(std::move(order));
+            continue;
+        }
+        OperatorCommand question = command->asked;
+        question.ticket = question.who = "";  // both were checked, and no plan depends on them
+        dry_runs[operator_command_json(question)].push_back(std::move(*command));
     }
     for (const auto& [json, equal] : dry_runs) {
         const auto answer_all = [commands = equal](const Json& answer) {
