@@ -36,7 +36,8 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
         return {"lacks the newest member list; it is told soon", kPollAgain};
     // Without tokens a member accepts a release only from the primary that has greeted it.
     if (list.voters.empty() && member.may_be_removed)
-        return {"has not heard this primary since its start; it is told soon", kPollAgain};
+        return {"has not heard this primary since its start, or may be removed; see its status",
+                kPollAgain};
     if (list.voters.empty()) return {"", Nanos(0)};
     if (!member.votes) return {"does not vote yet; it is told soon who the voters are", kPollAgain};
     if (member.elected != elected) {
