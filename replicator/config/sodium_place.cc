@@ -93,7 +93,7 @@ Result<bool> is_place(const std::string& directory, const std::string& recorded)
         return true;
     const std::string proof = proof_of(machine_and_path(directory));
     if (!proof.empty() && recorded.ends_with(" " + proof)) return true;
-    if (!birth.empty()) return false;
+    if (!birth.empty() || recorded.empty()) return false;
     return Error{Errc::io,
                  "cannot tell whether " + directory +
                      " is a copy, because statx fails; try again, or allow that system call"};
