@@ -54,6 +54,8 @@ def a_replica_that_fails_while_it_writes_a_closed_file_leaves_a_whole_state(lab)
 
 @case
 def the_wal_of_the_pack_restarts_under_a_writer_that_never_pauses(lab):
+    for node in 'ab':  # a slow disk puts the restart off: see decision 19
+        lab.mount(node, '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs')
     create('a/x.db')
     lab.cluster()
     db = lab.waiting('a/x.db')
