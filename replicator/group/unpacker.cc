@@ -15,6 +15,7 @@ constexpr uint32_t kCompareStepBytes = 1u << 20;
 constexpr Nanos kCloseAfter = 2s;
 constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
+constexpr Nanos kGivingWayLongest = 500us;
 constexpr Nanos kRescanEvery = 60s;
 constexpr size_t kLongWorkMax = 2;  // so that one huge file holds up no other large change
 constexpr size_t kDeletionsAtOnce = 32;
@@ -62,8 +63,9 @@ Unpacker::~Unpacker() {
     ledger_.save();
 }
 
-Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
+Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait) {
     for_readers_ = for_readers;
+    records_wait_ = records_wait;
     end_long_work(Wait::no);
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) {
@@ -284,6 +286,8 @@ std::vector<std::string> Unpacker::find_due(bool gives_way, bool does_all) const
 Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_most) {
     const bool does_all = bytes_max == UINT64_MAX;
     const Instant now = boot_now();
+    // The log may have commits, too. They would wait for this queue once for each MiB before them.
+    const Nanos longest = gives_way && records_wait_ ? kGivingWayLongest : kUnpackLongest;
     for (const std::string& name : find_due(gives_way, does_all)) {
         Behind& behind = behind_.at(name);
         if (behind.has_thread) continue;
@@ -302,7 +306,7 @@ Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_mo
             begin_long_work(batch_from(name));
         }
         TANIST_TRY(reopen_failed_pack());
-        if (!does_all && boot_now() - now > kUnpackLongest) break;
+        if (!does_all && boot_now() - now > longest) break;
     }
     return ok_status();
 }

@@ -20,7 +20,8 @@ class Unpacker {
     // The pack is at `applied`. Returns the LSN that all files have reached, and fills `late`. On a
     // former primary the first call compares every file, so make it before the pack changes.
     // A file with a long WAL may wait `for_readers` (apply/restart_wait.h).
-    Lsn catch_up(Lsn applied, LateFiles& late, Nanos for_readers);
+    // If `records_wait` in the log, this call spends little time on files without commits.
+    Lsn catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait);
     Nanos until_due() const;  // then call catch_up() again
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
@@ -107,6 +108,7 @@ class Unpacker {
     int64_t last_change_ = 0;
     Lsn seen_;  // `behind_` has every file that changed up to here
     Nanos for_readers_{0};
+    bool records_wait_ = false;
     Instant scan_due_;
     Instant close_due_;
     std::list<LongWork> long_work_;

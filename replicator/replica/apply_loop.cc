@@ -392,12 +392,13 @@ void ApplyLoop::applied_to(const LogPoint& point) {
 }
 
 // In a group a record is applied when the databases show it.
-void ApplyLoop::publish_applied() {
+void ApplyLoop::publish_applied(bool records_wait) {
     ++publications_;
     Lsn shown = applier_->applied().position.lsn;
     LateFiles late;
     if (shared_.layout.is_group()) {
-        shown = unpacker_ ? unpacker_->catch_up(shown, late, patience_for_readers()) : Lsn(0);
+        shown = unpacker_ ? unpacker_->catch_up(shown, late, patience_for_readers(), records_wait)
+                          : Lsn(0);
         shared_.control.set_shown(shown, late);
     }
     applied_to(applier_->applied());
@@ -448,7 +449,7 @@ void ApplyLoop::apply_what_is_due() {
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
     // end.
     const auto goes_on = [&] {
-        publish_applied();
+        publish_applied(/*records_wait=*/true);
         return !shared_.held.load() && !waits_for_readers();
     };
     auto outcome = apply_pause_.run([&] { return applier_->apply(*reader_, target, goes_on); });

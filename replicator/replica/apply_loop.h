@@ -76,7 +76,7 @@ class ApplyLoop {
     Result<std::string> why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
     void open_files();
-    void publish_applied();
+    void publish_applied(bool records_wait = false);
 
     ReplicaShared& shared_;
     ApplyDelay delay_;

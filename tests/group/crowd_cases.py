@@ -86,10 +86,11 @@ def hang_at(name):
 
 
 def is_applied_before(lab, name):
-    """The hanging replica stores a commit, and may then go on up to that file."""
-    eventually(lambda: os.path.exists('hang.seen')), insert(db := lab.waiting('a/x.db'), 1), hang_at(name)
-    insert(db.execute("PRAGMA tanist_ack='applied:1'"), 2)
-    assert values('b/x.db') == [1, 2]
+    """The hanging replica stores two commits, and may then go on up to that file."""
+    eventually(lambda: os.path.exists('hang.seen'))
+    applied = beside(lambda: insert(lab.waiting('a/x.db', 'applied:1'), 1))
+    shows('a/x.db', 1), insert(lab.waiting('a/x.db'), 2), hang_at(name), applied.result()
+    assert 1 in values('b/x.db')
     os.remove('hang'), become_equal('a', 'b')
 
 
@@ -97,8 +98,8 @@ def is_applied_before(lab, name):
 def a_replica_applies_commits_before_a_crowd_of_new_files(lab):
     with lab.failing_disk(OWN_WRITES_HANG='hang'):
         create('a/x.db'), lab.cluster()
-    hang_at('0.db'), arrive(crowd('new')), eventually(lambda: lab.databases('a')['found'] == CROWD)
-    is_applied_before(lab, '2999.db')
+    hang_at('0.db'), arrive(crowd('new', ballast=20000)), eventually(lambda: lab.databases('a')['found'] >= CROWD)
+    is_applied_before(lab, '1500.db')
 
 
 @case
