@@ -16,8 +16,8 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kComparePoll = 100ms;
-constexpr Nanos kCompareWithin = 1s;  // for a connection without a busy timeout
-constexpr Nanos kAskMembersWithin = 1500ms;
+constexpr Nanos kCompareWithin = 1s;     // for a connection without a busy timeout
+constexpr Nanos kAskMembersWithin = 3s;  // an answer takes six round trips of up to 400 ms
 
 // Unknown: no engine has run in this boot.
 Role shown_role(const DatabaseFile& file) {

@@ -10,8 +10,8 @@
 namespace tanist {
 namespace {
 
-// A primary's start waits this long for machines that are off.
-constexpr Nanos kPatience = 300ms;
+// A primary's start waits this long for machines that are off. A connection takes one round trip.
+constexpr Nanos kPatience = 400ms;
 
 Nanos patience_of(const Settings& settings) {
     const bool far = settings.failover.profile == FailoverSettings::Profile::wan;

@@ -49,10 +49,10 @@ class Poll {
     void run() {
         for (poll(); !asked_.empty(); poll()) {
             std::vector<int> probes;
-            Instant until = asked_.front().give_up;
+            Instant until = kNever;
             for (const Question& question : asked_) {
                 if (question.probe.fd() >= 0) probes.push_back(question.probe.fd());
-                until = std::min({until, question.give_up, question.probes_at});
+                until = std::min({until, end_of(question), question.probes_at});
                 if (question.probe.is_connecting())
                     until = std::min(until, boot_now() + kConnectPoll);
             }
@@ -72,6 +72,13 @@ class Poll {
         asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
     }
 
+    // A shorter patience is meant for machines that are off. A proxy may accept a connection for
+    // one and then drop it, so an earlier acceptance does not count.
+    Instant end_of(const Question& question) const {
+        if (!question.probe.is_accepted()) return question.give_up;
+        return std::max(question.give_up, began_ + kPollPatience);
+    }
+
     void take(const Incoming& incoming) {
         const auto at = std::find_if(asked_.begin(), asked_.end(), [&](const Question& question) {
             return question.link == incoming.from;
@@ -88,7 +95,7 @@ class Poll {
     // Reads the probes, and removes the questions that are given up.
     void poll() {
         const Instant now = boot_now();
-        const auto ends = [&](const Question& question) { return now >= question.give_up; };
+        const auto ends = [&](const Question& question) { return now >= end_of(question); };
         const Status room =
             std::ranges::any_of(asked_, ends) ? check_room_for_descriptors(1) : ok_status();
         std::erase_if(asked_, [&](Question& question) {

@@ -83,7 +83,8 @@ constexpr Nanos kPollPatience = std::chrono::seconds(1);
 // Returns the answers in the order of `members`; uses the keys of this node. A node that refuses
 // the connection is given up at once. A node that sends nothing is given up after `patience`. If
 // the first byte arrives, its delay gives the round-trip time, and the node may take 8 times that
-// delay to answer. An answer needs about six round trips.
+// delay to answer. An answer needs about six round trips. A node that accepts the connection gets
+// kPollPatience at least.
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,
                                       const std::vector<Member>& members, Nanos patience);
 // Error: a member is silent only because this node could not ask it.

@@ -5,6 +5,7 @@ import signal
 import socket
 import threading
 
+import sync_cases
 from groups import *
 from limit_cases import single_pair
 from member_cases import keyed_cluster
@@ -124,3 +125,21 @@ def no_force_is_advised_if_only_the_network_to_the_primary_is_cut(lab):
     elect(lab, 'abw', 'async'), takes_writes(lab, 'a'), lab.kill('b'), take_no_new_connections('a')
     lab.nodes['a'].send_signal(signal.SIGSTOP), lab.start('b'), take_no_new_connections('b'), lab.nodes['a'].send_signal(signal.SIGCONT)
     eventually(lambda: 'w still hears a primary' in str(lab.must('status', 'b')['way_on']))
+
+
+def supersede_from_afar(lab):
+    create('a/x.db'), sync_cases.set_up(lab), insert(db := lab.waiting('a/x.db', 'applied:1'), 1), db.close()
+    lab.fail_over(new='b/x.db'), lab.must('members', 'move', 'b/x.db', lab.endpoint('a'), lab.endpoint('z'))
+    relay(lab, 'b', delay=0.33)
+
+
+@case
+def a_former_primary_starts_as_a_replica_across_a_long_network(lab):
+    supersede_from_afar(lab), sync_cases.start(lab, 'a')
+    assert is_read_only('a/x.db')
+
+
+@case
+def the_first_write_awaits_an_answer_across_a_long_network(lab):
+    supersede_from_afar(lab)
+    assert failure(lab.connect('a/x.db'), 'INSERT INTO t VALUES(2)')

@@ -26,6 +26,8 @@ class EndpointProbe {
     int fd() const { return fd_.get(); }
     // True: fd() will not become readable before a later poll() has sent that byte.
     bool is_connecting() const { return fd_ && !has_sent_; }
+    // True: the machine has accepted the connection, so a process listens. It may be stopped.
+    bool is_accepted() const { return seen_ == Seen::greeted || (fd_ && has_sent_); }
     Seen poll();
 
   private:
