@@ -4,12 +4,14 @@
 #include "replicator/os/notes.h"
 #include "replicator/peer/call.h"
 #include "replicator/peer/find_newer_epoch.h"
-#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 namespace {
 
 constexpr size_t kLostBytesMax = 64u << 20;  // they are held in memory
+// The member has just answered, and no later start can take these records. One answer needs 8 s on
+// the slowest supported link.
+constexpr Nanos kRecordsPatience = 10s;
 
 struct LostRecords {
     std::vector<RecordHeader> headers;
@@ -23,7 +25,8 @@ Result<LostRecords> fetch_records(const Layout& layout, const Furthest& from, Lo
     LostRecords lost;
     for (size_t bytes = 0; after.position < from.end;) {
         call.ask(RecordsAsk{after});
-        const Records run = TANIST_TRY(call.answer<Records>(kPollPatience, "it does not answer"));
+        const Records run =
+            TANIST_TRY(call.answer<Records>(kRecordsPatience, "it does not answer"));
         bytes += run.bytes.size();
         if (run.bytes.empty() || bytes > kLostBytesMax)
             return Error{Errc::refused, "they are too long, or not in its log"};

@@ -5,6 +5,7 @@ import signal
 import socket
 import threading
 
+import power_cases
 import sync_cases
 from groups import *
 from limit_cases import single_pair
@@ -143,3 +144,11 @@ def a_former_primary_starts_as_a_replica_across_a_long_network(lab):
 def the_first_write_awaits_an_answer_across_a_long_network(lab):
     supersede_from_afar(lab)
     assert failure(lab.connect('a/x.db'), 'INSERT INTO t VALUES(2)')
+
+
+@case
+def a_primary_takes_its_lost_records_back_across_a_long_network(lab):
+    power_cases.set_up(lab, ack='async'), (program := power_cases.Program(lab, 'PRAGMA synchronous=NORMAL; INSERT INTO t VALUES(1)'))
+    shows('b/x.db', 1), power_cases.sync('-f', 'a'), pathlib.Path('hang').touch(), program('INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)
+    power_cases.boot(lab), relay(lab, 'b', delay=0.25), power_cases.start(lab, 'a')
+    assert values('a/x.db') == [1, 2] and 'has them again' in open('a.log').read()
