@@ -152,3 +152,9 @@ def a_primary_takes_its_lost_records_back_across_a_long_network(lab):
     shows('b/x.db', 1), power_cases.sync('-f', 'a'), pathlib.Path('hang').touch(), program('INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)
     power_cases.boot(lab), relay(lab, 'b', delay=0.25), power_cases.start(lab, 'a')
     assert values('a/x.db') == [1, 2] and 'has them again' in open('a.log').read()
+
+
+@case
+def the_doctor_advises_no_removal_of_a_replica_across_a_long_network(lab):
+    create('a/x.db'), sync_cases.set_up(lab), relay(lab, 'b', delay=0.25)
+    assert 'b.sock answers' in str(lab.tanist('doctor', 'a/x.db'))

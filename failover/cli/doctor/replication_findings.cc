@@ -243,15 +243,17 @@ std::vector<Member> replicas_of(const Layout& layout, const Json& status, Findin
     return replicas;
 }
 
-// If the member has a key, asks over CURVE with this node's identity.
-Result<StatusText> ask_member(const Layout& layout, const Member& member) {
-    const NodeAddress address{member.server_key(), member.endpoint, {}};
-    if (member.plain) return ask_status(address, nullptr, kReplicaPatience);
+// A poll allows for the member's distance and for both of its keys. Only a call says why it failed.
+Result<PolledStatus> ask_member(const Layout& layout, const Member& member) {
+    PolledStatus said = poll_status(layout, Settings{}, {member}, kPollPatience)[0];
+    if (said.reached) return said;
     const Result<Identity> self = Identity::load(layout.identity());
-    if (!self) return self.error();
-    Result<StatusText> answer = ask_status(address, &*self, kReplicaPatience);
-    if (answer || member.old_key.is_zero()) return answer;
-    return ask_status({member.old_key, member.endpoint, {}}, &*self, kReplicaPatience);
+    if (!self && !member.plain) return self.error();
+    const NodeAddress address{member.server_key(), member.endpoint, {}};
+    const StatusText answer =
+        TANIST_TRY(ask_status(address, member.plain ? nullptr : &*self, kReplicaPatience));
+    read_status(answer.json, Epoch{}, said);
+    return said;
 }
 
 void find_alarm(const Layout& layout, const std::string& alarm, Findings& findings) {
@@ -281,15 +283,13 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
     }
     for (const Member& replica : replicas) {
         const std::string& endpoint = replica.endpoint;
-        Result<StatusText> answer = ask_member(layout, replica);
-        PolledStatus said;
-        if (answer) read_status(answer->json, Epoch{}, said);
+        const Result<PolledStatus> answer = ask_member(layout, replica);
         if (const std::string why = why_refused_by(status, endpoint); answer && !why.empty()) {
             findings.fails("replicas", endpoint + " refuses this primary: " + why,
                            "see the status there, and docs/errors.md");
-        } else if (said.role == "replica" && said.log_end < last.position) {
+        } else if (answer && answer->role == "replica" && answer->log_end < last.position) {
             findings.fails("replicas",
-                           endpoint + " lacks the commits after " + to_string(said.log_end),
+                           endpoint + " lacks the commits after " + to_string(answer->log_end),
                            engine_command(layout));
         } else if (answer) {
             findings.passes("replicas", endpoint + " answers");
