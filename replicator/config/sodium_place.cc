@@ -37,9 +37,10 @@ bool are_other_subvolumes(const std::string& one, const std::string& other) {
 }
 
 // Returns "" on a machine without an id, as in most containers.
-std::string machine_and_path(const std::string& directory) {
+Result<std::string> machine_and_path(const std::string& directory) {
     const Result<Bytes> machine = read_unchecked_file("/etc/machine-id", 4096);
-    if (!machine || machine->size() < 32) return "";
+    if (!machine && may_be_transient(machine.error())) return machine.error();
+    if (!machine || machine->size() < 32) return std::string();
     return std::string(machine->begin(), machine->end()) + directory + '\0' + real_path(directory);
 }
 
@@ -59,11 +60,13 @@ void make_place_key() {
 
 // Returns "" without a key. The proof includes the key's birth time, because an unpacked archive
 // could supply a key.
-std::string proof_of(const std::string& path) {
+Result<std::string> proof_of(const std::string& path) {
+    if (path.empty()) return std::string();
     const std::string birth = birth_of(place_key_path());
     const Result<Bytes> key = read_secret_file(place_key_path(), crypto_generichash_KEYBYTES);
+    if (!key && may_be_transient(key.error())) return key.error();
     const bool is_link = birth != birth_of(real_path(place_key_path()));
-    if (path.empty() || is_link || !key || key->size() != crypto_generichash_KEYBYTES) return "";
+    if (is_link || !key || key->size() != crypto_generichash_KEYBYTES) return std::string();
     const std::string text = birth + " " + path;
     Id128<struct ProofTag> proof;
     ::crypto_generichash(proof.bytes.data(), proof.bytes.size(), view_of(text).data(), text.size(),
@@ -71,19 +74,30 @@ std::string proof_of(const std::string& path) {
     return to_string(proof);
 }
 
+Error unknown_birth(const std::string& directory) {
+    return Error{Errc::io,
+                 "cannot tell whether " + directory +
+                     " is a copy, because statx fails; try again, or allow that system call"};
+}
+
 }  // namespace
 
-std::string place_of(const std::string& directory, const std::string& recorded) {
-    const std::string path = machine_and_path(directory);
-    std::string start =
-        birth_with_link(directory) + " " + std::to_string(hash64(view_of(path))) + " ";
+Result<std::string> place_of(const std::string& directory, const std::string& recorded) {
+    const std::string path = TANIST_TRY(machine_and_path(directory));
+    const std::string birth = birth_with_link(directory);
+    // Where statx never works, no birth was recorded.
+    if (birth.empty() && !recorded.empty() && !recorded.starts_with(' '))
+        return unknown_birth(directory);
+    std::string start = birth + " " + std::to_string(hash64(view_of(path))) + " ";
     if (const std::string subvolume = subvolume_of(directory); !subvolume.empty())
         start += subvolume + " ";
     // Programs of one user may see different keys (systemd's PrivateTmp). They must not rewrite the
     // node file in turns.
     if (recorded.starts_with(start) && recorded != start) return recorded;
     if (!path.empty()) make_place_key();
-    return start + proof_of(path);
+    // Only a restore needs the proof, so a failing /var/tmp must not stop a set-up.
+    const Result<std::string> proof = proof_of(path);
+    return proof ? start + *proof : start;
 }
 
 Result<bool> is_place(const std::string& directory, const std::string& recorded) {
@@ -91,12 +105,11 @@ Result<bool> is_place(const std::string& directory, const std::string& recorded)
     if (!birth.empty() && recorded.starts_with(birth + " ") &&
         !are_other_subvolumes(recorded, subvolume_of(directory)))
         return true;
-    const std::string proof = proof_of(machine_and_path(directory));
+    const std::string path = TANIST_TRY(machine_and_path(directory));
+    const std::string proof = TANIST_TRY(proof_of(path));
     if (!proof.empty() && recorded.ends_with(" " + proof)) return true;
     if (!birth.empty() || recorded.empty()) return false;
-    return Error{Errc::io,
-                 "cannot tell whether " + directory +
-                     " is a copy, because statx fails; try again, or allow that system call"};
+    return unknown_birth(directory);
 }
 
 bool is_other_directory(const std::string& place, const std::string& later_place) {

@@ -42,8 +42,8 @@ Status check_directory(const std::string& db, const std::string& directory);
 bool is_new_directory(const std::string& directory);
 
 // Text for the node file that identifies a directory, and that no other user can compute in
-// advance. Returns `recorded` if that is still valid.
-std::string place_of(const std::string& directory, const std::string& recorded = "");
+// advance. Returns `recorded` if that is still valid. io: as is_place().
+Result<std::string> place_of(const std::string& directory, const std::string& recorded = "");
 // True if `directory` is the one for which place_of() returned `recorded`. It may have been
 // renamed, moved with its disk, or restored in place. False: it was copied or unpacked.
 // io: the directory cannot be examined just now.

@@ -19,7 +19,7 @@ constexpr auto kSetUpRetry = 2ms;
 
 // The node file is written last, so that an interrupted set-up starts again.
 Result<NodeFile> finish(const Layout& layout, NodeFile node) {
-    node.place = place_of(layout.directory);
+    node.place = TANIST_TRY(place_of(layout.directory));
     TANIST_TRY(load_or_create_identity(layout.identity()));
     if (!path_exists(layout.settings()))
         TANIST_TRY(replace_file(layout.settings(), view_of(default_settings_file())));
@@ -31,7 +31,7 @@ Result<NodeFile> finish(const Layout& layout, NodeFile node) {
 Result<NodeFile> settle(const Layout& layout, NodeFile node) {
     // On overlayfs the first write copies the directory, which changes its place again.
     for (int writes = 0; writes < 2; ++writes) {
-        const std::string place = place_of(layout.directory, node.place);
+        const std::string place = TANIST_TRY(place_of(layout.directory, node.place));
         if (node.place == place) break;
         node.made_anew |= is_other_directory(node.place, place) && has_voters(layout);
         node.place = place;
@@ -57,7 +57,7 @@ NodeFile new_node(Role role) {
 Result<NodeFile> settle_or_found(const Layout& layout) {
     Result<NodeFile> node = read_node_file(layout.node());
     // Most opens change nothing. With the lock, one stopped program would hold up all others.
-    if (node && node->place == place_of(layout.directory, node->place)) return node;
+    if (node && node->place == TANIST_TRY(place_of(layout.directory, node->place))) return node;
     File lock = TANIST_TRY(lock_directory(layout.directory));
     node = read_node_file(layout.node());
     if (node) return settle(layout, std::move(*node));

@@ -130,7 +130,7 @@ constexpr uint64_t kNoInode = UINT64_MAX;
 uint64_t inode_at(const std::string& path);               // kNoInode: stat_path() fails
 Result<FileStat> stat_if_there(const std::string& path);  // an absent file has inode 0
 // The identity that the kernel chose when it created this file, directory or link: no copy has it,
-// and no archive can set it. "": the file is absent.
+// and no archive can set it. "": the file is absent, or a call has failed.
 std::string birth_of(const std::string& path);
 // The clock of file timestamps; it advances with the kernel's tick.
 int64_t file_clock_ns();
@@ -140,6 +140,8 @@ bool path_exists(const std::string& path);
 Result<bool> is_there(const std::string& path);
 // True if an open() has failed with EMFILE or ENFILE, which says nothing about the file.
 bool lacks_descriptors(const Error& error);
+// Also true for EIO and ENOMEM. The file may be there and valid, and the next call may work.
+bool may_be_transient(const Error& error);
 Status make_directory(const std::string& path);  // mode 0700, name durable; may exist already
 Status sync_directory(const std::string& path);
 // Syncs what a killed process may have left unsynced: the file's content and its name. The file may

@@ -335,6 +335,7 @@ std::string birth_of(const std::string& path) {
     }
     long generation = 0;
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file && may_be_transient(file.error())) return "";
     if (!file || ::ioctl(file->fd(), FS_IOC_GETVERSION, &generation) != 0) return inode;
     return inode + "." + std::to_string(generation);
 }
@@ -352,6 +353,10 @@ Result<bool> is_there(const std::string& path) {
 
 bool lacks_descriptors(const Error& error) {
     return error.os_code == EMFILE || error.os_code == ENFILE;
+}
+
+bool may_be_transient(const Error& error) {
+    return lacks_descriptors(error) || error.os_code == EIO || error.os_code == ENOMEM;
 }
 
 // If permission is missing, returns true. Opening the file then fails with the reason.

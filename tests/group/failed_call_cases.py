@@ -355,3 +355,21 @@ def a_failed_call_leaves_no_new_primary_read_only(lab):
     os.symlink('2 open:*/b/*/node.new-*', 'fails'), lab.must('switchover', A, '--to', 'b')
     eventually(lambda: not why_not_opened(lab, B)), shows(A, 1, 1)
     assert os.path.lexists('fails.seen')
+
+
+@case
+def a_failed_call_does_not_pass_for_a_move_of_the_directory(lab):
+    create(A), set_up(lab), lab.stop('a'), (before := open(A + '-tanist/node').read())
+    for call in '0 statx:*-tanist', '0 open:*/machine-id':
+        with lab.failing_disk(CALL_FAILS='fails'):
+            os.symlink(call, 'fails'), lab.tanist('init', '--keep', A), os.remove('fails')
+        assert open(A + '-tanist/node').read() == before
+
+
+@case
+def a_failed_call_sets_no_restored_replica_aside_as_a_copy(lab):
+    if not glob.glob('/etc/machine-id') or os.path.getsize('/etc/machine-id') < 32:
+        raise Skipped('it needs a machine with an id')
+    create(A), set_up(lab), lab.stop('b'), os.rename('b', 'old'), subprocess.run(['cp', '-a', 'old', 'b'])
+    os.symlink('0 open:*/tanist-*.key', 'fails'), start_failing(lab, 'b')
+    assert not glob.glob('b/*-copied')

@@ -85,7 +85,7 @@ TEST_CASE_FIXTURE(Database, "trust: what is no regular file is not read, and nob
 
 TEST_CASE_FIXTURE(Database,
                   "trust: a directory stays in its place when it is renamed, not copied") {
-    const std::string place = place_of(directory);
+    const std::string place = *place_of(directory);
     fs::rename(directory, dir.path("renamed"));
     CHECK(*is_place(dir.path("renamed"), place));
     fs::copy(dir.path("renamed"), dir.path("copied"));
@@ -95,7 +95,7 @@ TEST_CASE_FIXTURE(Database,
 
 TEST_CASE_FIXTURE(Database, "trust: a directory that is restored where it was is in its place") {
     if (!fs::exists("/etc/machine-id") || fs::is_empty("/etc/machine-id")) return;
-    const std::string place = place_of(directory);
+    const std::string place = *place_of(directory);
     fs::rename(directory, dir.path("lost"));
     fs::create_directory(directory);
     CHECK(*is_place(directory, place));
@@ -107,7 +107,7 @@ TEST_CASE_FIXTURE(Database, "trust: a user who knows the path cannot name the pl
     give_to_nobody(db);
     const std::string forged = [&] {
         const ActingAsOwner neighbour(db);
-        return place_of(directory);
+        return *place_of(directory);
     }();
     fs::create_directory(directory);
     CHECK_FALSE(*is_place(directory, forged));
@@ -115,8 +115,8 @@ TEST_CASE_FIXTURE(Database, "trust: a user who knows the path cannot name the pl
 
 TEST_CASE_FIXTURE(Database, "trust: a link has a place of its own, which its copy lacks") {
     fs::create_symlink(directory, dir.path("link"));
-    CHECK_FALSE(*is_place(dir.path("link"), place_of(directory)));
-    const std::string place = place_of(dir.path("link"));
+    CHECK_FALSE(*is_place(dir.path("link"), *place_of(directory)));
+    const std::string place = *place_of(dir.path("link"));
     CHECK(*is_place(dir.path("link"), place));
     fs::copy_symlink(dir.path("link"), dir.path("copied"));
     CHECK_FALSE(*is_place(dir.path("copied"), place));
