@@ -116,13 +116,14 @@ std::vector<std::string> names_on_the_way(std::string name) {
 }
 
 // Whether the mark at `path` is true of its directory, and covers `file`. A process that cannot
-// read the mark must not bypass the group's gate.
+// read or check the mark must not bypass the group's gate.
 bool is_marked_apart(const std::string& path, const Layout& file) {
     const Result<Bytes> text = read_unchecked_file(path, 2 * kPatternsBytesMax);
     if (!text) return text.error().code != Errc::not_found;
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     std::string above = directory_of(path);
-    if (lines.size() < 3 || lines[0] != birth_of(above) + subvolume_of(above))
+    const std::string birth = birth_of(above);
+    if (lines.size() < 3 || (!birth.empty() && lines[0] != birth + subvolume_of(above)))
         return false;  // a copy
     const std::string part = directory_part(lines[2]);
     for (auto levels = std::ranges::count(part, '/'); levels > 0; --levels)

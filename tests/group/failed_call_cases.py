@@ -373,3 +373,11 @@ def a_failed_call_sets_no_restored_replica_aside_as_a_copy(lab):
     create(A), set_up(lab), lab.stop('b'), os.rename('b', 'old'), subprocess.run(['cp', '-a', 'old', 'b'])
     os.symlink('0 open:*/tanist-*.key', 'fails'), start_failing(lab, 'b')
     assert not glob.glob('b/*-copied')
+
+
+@case
+def a_failed_call_takes_no_directory_out_of_its_group(lab):
+    os.mkdir('a/s'), create('a/s/x.db'), lab.must('init', 'a', '--pattern', 's/*.db'), os.rename('a/s', 'apart')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        os.symlink('0 statx:*/apart', 'fails')
+        assert 'apart from its group' in str(lab.tanist('init', 'apart/x.db'))
