@@ -242,6 +242,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     const Json& failover = at(status, "failover");
     const std::vector<Member> members = members_to_ask(keys, failover);
     std::vector<PolledStatus> answers = poll_status(layout, Settings{}, members, kPollPatience);
+    if (const Status asked = check_asked(answers); !asked)
+        return way(asked.error().message, self, "doctor", "");
     const std::string listens = text(status, "endpoint");
     const bool is_copy =
         self.said.sessions.empty() && std::ranges::any_of(answers, [&](const PolledStatus& other) {

@@ -381,3 +381,12 @@ def a_failed_call_takes_no_directory_out_of_its_group(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         os.symlink('0 statx:*/apart', 'fails')
         assert 'apart from its group' in str(lab.tanist('init', 'apart/x.db'))
+
+
+@case
+def a_failed_call_leads_to_no_advice_of_force(lab):
+    three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1), lab.kill('a')
+    eventually(lambda: 'promote' in (way := str(lab.must('status', B)['way_on'])) and '--force' not in way)
+    for _ in each_failure('open:*/identity'):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            assert '--force' not in str(lab.tanist('status', B).get('way_on'))
