@@ -18,11 +18,13 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view kLockSuffix = "-tanist/ship.lock";
 
-bool has_role(const std::string& db, Role role) {
+// A database that cannot be examined counts. Otherwise its neighbour would be the only one.
+bool may_have_role(const std::string& db, Role role) {
     const ActingAsOwner owner(db);
     Result<NodeFile> node = read_node_file(Layout(db).node());
-    return node && describe_copy(Layout(db), *node).empty() &&
-           (role == Role::unknown || node->role == role);
+    if (!node) return may_be_transient(node.error());
+    const Result<bool> copy = is_copy(Layout(db), *node);
+    return (!copy || !*copy) && (role == Role::unknown || node->role == role);
 }
 
 std::set<std::string> databases_here(Role role) {
@@ -30,7 +32,7 @@ std::set<std::string> databases_here(Role role) {
     Result<std::vector<std::string>> names = list_directory(".");
     for (const std::string& name : names ? *names : std::vector<std::string>{}) {
         const std::string db = database_of_directory(name);
-        if (!db.empty() && has_role(db, role)) found.insert(db);
+        if (!db.empty() && may_have_role(db, role)) found.insert(db);
     }
     return found;
 }
@@ -47,7 +49,7 @@ std::set<std::string> databases_served(Role role) {
             const std::string path = fs::read_symlink(file->path(), gone).string();
             if (gone || !path.ends_with(kLockSuffix)) continue;
             const std::string db = path.substr(0, path.size() - kLockSuffix.size());
-            if (has_role(db, role)) found.insert(db);
+            if (may_have_role(db, role)) found.insert(db);
         }
     }
     return found;

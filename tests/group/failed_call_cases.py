@@ -390,3 +390,10 @@ def a_failed_call_leads_to_no_advice_of_force(lab):
     for _ in each_failure('open:*/identity'):
         with lab.failing_disk(CALL_FAILS='fails'):
             assert '--force' not in str(lab.tanist('status', B).get('way_on'))
+
+
+@case
+def a_failed_call_does_not_choose_the_database_of_a_command(lab):
+    create('x.db'), create('y.db'), lab.must('init', 'x.db'), lab.must('init', 'y.db'), os.symlink('0 open:*x.db-tanist/node', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'which database' in str(lab.tanist('members', 'add', lab.endpoint('b')))
