@@ -302,12 +302,8 @@ void DatabaseFile::follow_control() {
     control_checked_ns = now_ns;
     if (gate.keeps_control(*this)) return;
     const ActingAsOwner owner(layout.db);
-    // A new block has neither role nor lease until an engine has started on it.
-    const Result<NodeFile> node = read_node_file(layout.node());
-    if (!node || !describe_copy(layout, *node).empty()) return;
-    Result<Control> present = Control::open(layout.control(), !sees_other_boot, true);
+    std::optional<Control> present = gate.open_present_control(*this);
     if (!present) return;
-    node_role = node->role;
     elects = elects || (control && control->lease_deadline_ns.load() != 0);
     control = std::move(*present);
     wake_pipe = {};

@@ -71,11 +71,14 @@ class WalGate {
     // False: the connection has no control block, or may leave a removed one. If that block refuses
     // the connection, it stays, because no other block knows the reason.
     bool keeps_control(DatabaseFile& file);
+    // Also reads the role anew. Empty: the connection stays with the block that it has.
+    std::optional<Control> open_present_control(DatabaseFile& file);
     volatile void* region() const { return region0_; }
 
   private:
     bool has_own_index(DatabaseFile& file) const;
     bool was_emptied(DatabaseFile& file, sqlite3_file* real);
+    bool has_stale_control(DatabaseFile& file);
     bool has_outdated_schema(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
@@ -124,6 +127,7 @@ class WalGate {
     bool overrun_noted_ = false;
     bool checks_read_ = false;
     bool was_emptied_ = false;
+    std::string why_control_is_stale_;  // "": no transient error hides the present block
     // SQLite has rolled a visible commit back, and the snapshot lasts (host/connection.h). No
     // interrupt ends it if a plain file has failed, or another connection shares the cache.
     bool has_stale_size_ = false;

@@ -4,6 +4,7 @@
 
 #include "extension/database_file.h"
 #include "extension/wal_gate.h"
+#include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/outdated_schemas.h"
 #include "replicator/sqlite/wal_index.h"
@@ -80,6 +81,30 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
 bool WalGate::keeps_control(DatabaseFile& file) {
     return file.control &&
            (!file.control.was_removed() || file.has_lost_name() || has_outdated_schema(file));
+}
+
+std::optional<Control> WalGate::open_present_control(DatabaseFile& file) {
+    const Result<NodeFile> node = read_node_file(file.layout.node());
+    const Result<bool> copy = node ? is_copy(file.layout, *node) : node.error();
+    why_control_is_stale_.clear();
+    if (copy && *copy) return {};
+    Result<Control> present =
+        copy ? Control::open(file.layout.control(), !file.sees_other_boot, true) : copy.error();
+    if (!present) {
+        if (file.control && may_be_transient(present.error()))
+            why_control_is_stale_ = present.error().message;
+        return {};
+    }
+    // A new block has neither role nor lease until an engine has started on it.
+    file.node_role = node->role;
+    return std::move(*present);
+}
+
+// A removed block shows no fence and no demotion.
+bool WalGate::has_stale_control(DatabaseFile& file) {
+    if (why_control_is_stale_.empty() || keeps_control(file)) return false;
+    file.last_error = why_control_is_stale_;
+    return true;
 }
 
 // SQLite deletes the WAL of an empty file at the next open, so no commit may go there. The answer

@@ -3,6 +3,7 @@ import resource
 import shutil
 
 import archive_cases
+import power_cases
 import removed_wal_cases
 import unlisted_cases
 from bad_block_cases import says, spoil
@@ -397,3 +398,13 @@ def a_failed_call_does_not_choose_the_database_of_a_command(lab):
     create('x.db'), create('y.db'), lab.must('init', 'x.db'), lab.must('init', 'y.db'), os.symlink('0 open:*x.db-tanist/node', 'fails')
     with lab.failing_disk(CALL_FAILS='fails'):
         assert 'which database' in str(lab.tanist('members', 'add', lab.endpoint('b')))
+
+
+@case
+def a_failed_call_lets_no_program_with_a_removed_control_pass_a_fence(lab):
+    create(A), set_up(lab)
+    with lab.failing_disk(CALL_FAILS='fails'):
+        program = power_cases.Program(lab, 'INSERT INTO t VALUES(1)')
+    lab.stop('a'), os.remove(A + '-tanist/control'), start(lab, 'a'), lab.must('fence', A), os.symlink('0 open:*/node', 'fails')
+    eventually(lambda: program('SELECT * FROM t') or os.path.lexists('fails.seen'))
+    assert not program.begin('INSERT INTO t VALUES(2)').stdout.readline() and values(A) == [1]
