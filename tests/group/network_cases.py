@@ -131,7 +131,7 @@ def no_force_is_advised_if_only_the_network_to_the_primary_is_cut(lab):
 def supersede_from_afar(lab):
     create('a/x.db'), sync_cases.set_up(lab), insert(db := lab.waiting('a/x.db', 'applied:1'), 1), db.close()
     lab.fail_over(new='b/x.db'), lab.must('members', 'move', 'b/x.db', lab.endpoint('a'), lab.endpoint('z'))
-    relay(lab, 'b', delay=0.33)
+    return relay(lab, 'b', delay=0.33)
 
 
 @case
@@ -142,8 +142,9 @@ def a_former_primary_starts_as_a_replica_across_a_long_network(lab):
 
 @case
 def the_first_write_awaits_an_answer_across_a_long_network(lab):
-    supersede_from_afar(lab)
+    (carried := supersede_from_afar(lab)), (started := beside(sync_cases.start, lab, 'a')), eventually(lambda: carried)
     assert failure(lab.connect('a/x.db'), 'INSERT INTO t VALUES(2)')
+    started.result()
 
 
 @case

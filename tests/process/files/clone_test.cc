@@ -60,7 +60,7 @@ TEST_CASE_FIXTURE(Trio, "clone: the clone of a primary is fenced, and its status
     CHECK(json("status clone/a.db")["role"] == "fenced");
 }
 
-// The write waits 1.5 s for the engine's verdict.
+// The write waits 3 s for the engine's verdict.
 struct QuickTrio : QuickDisk, Trio {};
 
 TEST_CASE_FIXTURE(QuickTrio, "clone: the clone of a primary takes no write of an application") {
