@@ -1,0 +1,20 @@
+"""A planned change of the primary meets a fault. It leaves a primary, or its answer says otherwise."""
+from groups import *
+from outdated_cases import slow_sync
+from stop_cases import hang_in_log_file
+from sync_cases import A, B, set_up, start
+from waiting_cases import three_nodes
+
+
+def two_nodes(lab, **links):
+    with lab.failing_disk(**links):
+        create(A), set_up(lab), insert(lab.waiting(A, 'applied:1'), 1)
+
+
+@case
+def a_successor_that_restarts_before_the_release_takes_over(lab):
+    two_nodes(lab, SYNCS_HANG='slow')
+    with slow_sync('/a/*/node.new-*', lambda: beside(lab.tanist, 'switchover', A)):
+        lab.kill('b')
+    eventually(lambda: lab.must('status', A)['role'] == 'replica'), start(lab, 'b')
+    eventually(lambda: not why_not_opened(lab, B)), shows(A, 1, 1)
