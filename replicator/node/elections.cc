@@ -9,7 +9,6 @@
 #include "replicator/node/role/own_voters.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
-#include "replicator/peer/status_poll.h"
 #include "replicator/status/differences.h"
 
 namespace tanist {
@@ -433,9 +432,9 @@ void Elections::follow_addresses() {
 }
 
 // The engine's reports may be some seconds old, so the best members are asked, one after the other.
-// A member that withholds its vote or is unready is taken only if no other can lead. If a replica
-// differs, either side may be damaged, so only an operator chooses that replica.
-Result<Member> Elections::successor(const std::string& name) {
+// A member that is not ready is taken only if no other can lead. If a replica differs, either side
+// may be damaged, so only an operator chooses that replica.
+Result<Member> Elections::successor(const std::string& name, const IsReady& is_ready) {
     const std::vector<Member> members = other_members();
     if (!name.empty()) return find_member(members, name);
     std::multimap<std::pair<uint16_t, Lsn>, Member, std::greater<>> ranked;  // priority, applied
@@ -459,7 +458,7 @@ Result<Member> Elections::successor(const std::string& name) {
             if (!later) later = refused(member.name + " may be damaged; see: tanist verify");
             continue;
         }
-        if (said.withholds <= Nanos(0) && said.unready.empty()) return member;
+        if (is_ready(said)) return member;
         if (!later) later = member;
     }
     return later;

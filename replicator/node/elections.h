@@ -19,6 +19,7 @@
 #include "replicator/election/authority_change.h"
 #include "replicator/node/node_order.h"
 #include "replicator/node/role/running_role.h"
+#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 
@@ -73,7 +74,8 @@ class Elections {
     std::vector<Member> other_members() { return list().others(self_); }
     const NodeKey& self() const { return self_; }
     // Finds the successor by name or endpoint. An empty name selects the best candidate.
-    Result<Member> successor(const std::string& name);
+    using IsReady = std::function<bool(const PolledStatus&)>;
+    Result<Member> successor(const std::string& name, const IsReady& is_ready);
 
     // -- network thread
     void deliver(failover::event::Received vote);

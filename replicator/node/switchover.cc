@@ -124,7 +124,9 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     if (!asked.dry_run && keys_may_be_changing(site_.layout, site_.host, elections_.list()))
         return begun.not_yet("the members or their keys have changed a moment ago");
     const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());
-    Result<Member> found = elections_.successor(asked.to);
+    Result<Member> found = elections_.successor(asked.to, [&](const PolledStatus& said) {
+        return why_not_yet(said, begun.before, elections_.list()).first.empty();
+    });
     if (!found && asked.to.empty()) {
         for (const auto& said : poll_status(site_.layout, site_.settings, absent, kPollPatience)) {
             if (said.role == "replica") return begun.not_yet(found.error().message);

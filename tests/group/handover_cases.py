@@ -18,3 +18,11 @@ def a_successor_that_restarts_before_the_release_takes_over(lab):
         lab.kill('b')
     eventually(lambda: lab.must('status', A)['role'] == 'replica'), start(lab, 'b')
     eventually(lambda: not why_not_opened(lab, B)), shows(A, 1, 1)
+
+
+@case
+def a_switchover_prefers_a_ready_replica_to_one_that_has_just_restarted(lab):
+    three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1), (first := lab.must('switchover', A, '--dry-run')['to'])
+    with lab.hanging_thread('a', 'ship'):
+        lab.stop(first), start(lab, first), eventually(lambda: lab.must('status', first + '/x.db').get('data') == 'whole')
+        assert lab.must('switchover', A, '--dry-run')['to'] != first
