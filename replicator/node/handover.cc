@@ -9,7 +9,6 @@ namespace {
 
 constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
-constexpr Nanos kStopAwaitsArchive = 2s;
 constexpr Nanos kStopAwaitsLastCommit = 500ms;
 constexpr Nanos kSuccessorPoll = 15ms;
 
@@ -71,9 +70,6 @@ void Handover::carry_out(node_order::Leave& order) {
     if (elections_.manual() && !site_.settings.failover.hand_over_on_stop &&
         std::ranges::all_of(elections_.other_members(), is_local))
         return order.done(false);
-    // The successor may be stopping, too. Writers go on meanwhile.
-    if (role_.engine() && !std::exchange(has_awaited_archive_, true))
-        role_.engine()->await_archive(kStopAwaitsArchive);
     if (role_.engine() && failed_drains_ > 0) {
         if (const Status shipped = elections_.ship_commits(order.give_up); !shipped) {
             note(NoteLevel::warning, "no replica took over", {{"reason", shipped.error().message}});

@@ -102,7 +102,6 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
                                     ", so a commit there may succeed without a replica; give it "
                                     "this node's ack and on_timeout";
         begun.result["warning"] = warning;
-        if (!begun.asked.dry_run) note(NoteLevel::warning, warning);
     }
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)
@@ -143,9 +142,13 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        "'s key may not lead this cluster; allow it: tanist members allow-lead " +
                        site_.layout.argument() + " " + target.name);
     }
-    // The successor's log begins at its last sync, so it cannot archive earlier records.
-    if (!asked.dry_run && !has_awaited_archive_) role_.engine()->await_archive(kArchivePatience);
     TANIST_TRY(check_successor(begun, target));
+    // The successor cannot archive records from before its last sync, and it may be stopping, too.
+    // A stop whose drain has failed has waited already, and may hold the writers now.
+    if (!asked.dry_run && site_.settings.archive.location && failed_drains_.value_or(0) == 0) {
+        role_.engine()->await_archive(kArchivePatience);
+        TANIST_TRY(check_successor(begun, target));
+    }
     begun.checked = boot_now();
     const PeerReport report = site_.control.peer_at(target.endpoint).value_or(PeerReport{});
     TANIST_TRY(role_.engine()->may_drain_files());
@@ -155,6 +158,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     begun.result["position"] = to_string(position);
     begun.result["behind"] = position.lsn.value - std::min(position.lsn, report.applied).value;
     if (asked.dry_run) return ok_status();
+    if (begun.result.contains("warning")) note(NoteLevel::warning, text(begun.result, "warning"));
     TANIST_TRY(audit_begun(begun, ""));
     // The engine may just be closing an unused database. That must not use up the time to drain.
     role_.engine()->keep_open(true);

@@ -26,3 +26,9 @@ def a_switchover_prefers_a_ready_replica_to_one_that_has_just_restarted(lab):
     with lab.hanging_thread('a', 'ship'):
         lab.stop(first), start(lab, first), eventually(lambda: lab.must('status', first + '/x.db').get('data') == 'whole')
         assert lab.must('switchover', A, '--dry-run')['to'] != first
+
+
+@case
+def a_switchover_waits_for_the_archive_only_when_its_successor_is_ready(lab):
+    hang_in_log_file(lab), lab.must('hold', B)
+    assert 'is held' in str(lab.tanist('switchover', A, '--to', 'b')) and 'the archive lacks' not in open('a.log').read()
