@@ -261,6 +261,8 @@ void Handover::maintain() {
         const failover::event::Greeted greeted = site_.host.epoch_guard().greeted();
         elected(greeted.epoch, greeted.leader);
     }
+    if (std::exchange(awaits_gate_, false))
+        role_.role() == Role::primary ? opened() : finish(refused("another node was elected"));
     watch_lease();
     show_failed_change();
     await_successor();
@@ -285,6 +287,11 @@ void Handover::give_up() {
                                              " was told to take over and has not said that it did; "
                                              "this node gave its epoch up; see: tanist status " +
                                              site_.layout.argument()});
+    }
+    if (awaits_gate_) {
+        return finish(Error{Errc::unknown_outcome,
+                            "it was elected, and still tries to take writes; see: tanist status " +
+                                site_.layout.argument()});
     }
     const bool forces = elections_.manual() && pending_->asked.force && view.refusals.empty();
     if (forces && !std::exchange(pending_->unheard, true) && begin_promotion(*pending_)) return;
@@ -511,6 +518,8 @@ void Handover::watch_lease() {
 }
 
 void Handover::opened() {
+    awaits_gate_ = change_.is_opening();
+    if (awaits_gate_) return;
     const bool began = std::exchange(opened_, role_.file().epoch) != role_.file().epoch;
     if (!began) return;  // the same epoch; the leader has its majority again
     const bool mine = pending_ && pending_->asked.kind == Kind::promote;

@@ -106,6 +106,7 @@ class Handover {
     std::optional<PendingCommand> pending_;
     std::string failed_change_;  // the problem until this node leads, or hears a primary
     Instant change_failed_at_{0};
+    bool awaits_gate_ = false;          // opened() is due when the opening has ended
     std::optional<int> failed_drains_;  // since the stop began; nothing: it has not
     Epoch opened_;                      // the epoch in which the gate was last opened
     // Stops advancing while this node is a primary with a closed gate.

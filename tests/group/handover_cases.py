@@ -32,3 +32,32 @@ def a_switchover_prefers_a_ready_replica_to_one_that_has_just_restarted(lab):
 def a_switchover_waits_for_the_archive_only_when_its_successor_is_ready(lab):
     hang_in_log_file(lab), lab.must('hold', B)
     assert 'is held' in str(lab.tanist('switchover', A, '--to', 'b')) and 'the archive lacks' not in open('a.log').read()
+
+
+def fail_last_write_of_b(lab, *command):
+    """The engine of b starts between the two writes of its node file."""
+    os.symlink('/b/*/node.new-*', 'slow'), (answer := beside(lab.tanist, *command)), eventually(lambda: os.path.exists('slow.seen'))
+    os.symlink('0 open:*/b/*/node.new-*', 'fails'), os.remove('slow')
+    return answer.result()
+
+
+@case
+def a_new_primary_repeats_its_last_write_and_then_runs_its_hook(lab):
+    two_nodes(lab), lab.stop('b')
+    with lab.failing_disk(SYNCS_HANG='slow', CALL_FAILS='fails'):
+        start(lab, 'b', '--on-promote', f'touch {lab.folder}/promoted')
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--dry-run')), lab.must('fence', A)
+    assert fail_last_write_of_b(lab, 'promote', B, '--yes')['code'] == 'unknown'
+    assert 'Too many open' in lab.problems(B) and why_not_opened(lab, B) and not os.path.exists('promoted')
+    os.remove('fails'), eventually(lambda: os.path.exists('promoted')), insert(lab.connect(B), 2), shows(A, 1, 2)
+    assert 'Too many open' not in lab.problems(B)
+
+
+@case
+def a_fence_that_cannot_be_written_keeps_a_new_primary_from_opening(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), beside(fail_last_write_of_b, lab, 'switchover', A)
+    eventually(lambda: 'Too many open' in lab.problems(B)), lab.tanist('fence', B), os.remove('fails')
+    lab.must('resume', B), lab.must('resume', B)  # a whole round of the node thread
+    assert why_not_opened(lab, B)
+    lab.must('unfence', B), insert(lab.connect(B), 2), shows(A, 1, 2)
+    assert 'mark_pending' not in open(B + '-tanist/node').read()

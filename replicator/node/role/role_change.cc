@@ -148,6 +148,7 @@ void RoleChange::maintain() {
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
+    continue_opening();
     if (role_.file().awaits_member && role_.engine() && !role_.engine()->superseded() &&
         (unwritten_fence_ || is_followed_by_all(site_))) {
         // The write ends `awaits_member`. Otherwise a restart would end an operator's fence, and
@@ -300,6 +301,7 @@ Status RoleChange::unfence(const std::string& who, bool force) {
     TANIST_TRY(hold.set_writable(true));
     NodeFile next = role_.file();
     next.role = Role::primary;
+    next.mark_pending = false;
     if (auto written = role_.write_or_restore(next); !written) {
         mark_pending_ = true;  // the node stays fenced, so the mark must be written again
         return std::move(written).error();
@@ -521,8 +523,7 @@ Status RoleChange::become_primary(Epoch next) {
     if (done) done = nothing_higher_is_kept(next);
     if (done) done = open_as_primary(opening);
     if (done) return done;
-    // With manual failover no election follows that would open the gate.
-    if (role_.engine()) return site_.host.epoch_guard().votes() ? done : open_gate(std::nullopt);
+    if (role_.engine()) return is_opening() ? ok_status() : done;
     // Serve the role in the node file: normally still replica.
     const bool is_replica = role_.file().role == Role::replica;
     Status served = is_replica ? role_.start_replica() : finish_opening();

@@ -40,8 +40,10 @@ class RoleChange {
     // Saves this replica's records that the primary lacks, and drops them from the log.
     void save_diverged(const Divergence& found);
 
-    // Makes the replica the primary of `next`.
+    // Makes the replica the primary of `next`. After a success is_opening() may still be true.
     Status become_primary(Epoch next);
+    // This manual primary has its epoch, and could not open its gate yet. maintain() tries again.
+    bool is_opening() const;
     // Ships the barrier of `next` in place of the replica (primary/barrier_shipper.h).
     Status ship_barrier(Epoch next);
     // Stops shipping the barrier, if that runs, and restarts the replica. If the restart fails, the
@@ -80,6 +82,7 @@ class RoleChange {
     Status demote(const Superseded& news);
     void forget_unwritten_fence();
     Status finish_opening();
+    void continue_opening();
     Status open_gate(std::optional<WriteHold> hold);
     Status nothing_higher_is_kept(Epoch next);
     Status open_as_primary(const Opening& opening);

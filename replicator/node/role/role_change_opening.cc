@@ -1,5 +1,6 @@
-// Checks that no other node was promoted, before this one takes writes.
+// The last steps before this node takes writes, and the check that no other one was promoted.
 #include "replicator/node/role/role_change.h"
+#include "replicator/os/notes.h"
 #include "replicator/peer/find_newer_epoch.h"
 
 namespace tanist {
@@ -7,6 +8,8 @@ namespace {
 
 // A member on a busy machine must not lead the operator to `unfence --force`.
 constexpr Nanos kUnfencePatience = 5s;
+
+constexpr const char* kCannotOpen = "it is the primary, and takes no writes yet: ";
 
 }  // namespace
 
@@ -46,6 +49,25 @@ Result<WriteHold> RoleChange::hold_to_open(const Opening& opening, Nanos patienc
     auto hold = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(refuse_successor(opening));
     return hold;
+}
+
+// A fence or a demotion shows its role first, so it ends the opening even if its own write fails.
+// With automatic failover another election follows instead.
+bool RoleChange::is_opening() const {
+    return !site_.host.epoch_guard().votes() && role_.engine() &&
+           role_.file().role == Role::primary && role_.file().mark_pending &&
+           static_cast<Role>(site_.control->role.load()) == Role::replica;
+}
+
+// The engine runs meanwhile, so this node answers members and hears of epochs like any primary.
+void RoleChange::continue_opening() {
+    const Status opened = is_opening() ? open_gate(std::nullopt) : ok_status();
+    const std::string shown = site_.control.problem();
+    if (opened && shown.starts_with(kCannotOpen)) site_.control.set_problem("");
+    if (opened || !shown.empty()) return;
+    const std::string problem = kCannotOpen + opened.error().message;
+    note(NoteLevel::error, problem);
+    site_.control.set_problem(problem);
 }
 
 }  // namespace tanist
