@@ -435,7 +435,7 @@ void Handover::on(failover::action::StepDown& order) {
 }
 
 void Handover::on(failover::action::Follow& order) {
-    // With manual failover a change is complete when the new primary greets: see maintain().
+    // With manual failover the greeting of the new primary tells this: see maintain().
     if (elections_.manual()) return;
     const Epoch theirs = order.token.epoch();
     change_.end_shipping_barrier();
@@ -454,16 +454,19 @@ void Handover::on(failover::action::Follow& order) {
 void Handover::elected(Epoch epoch, const NodeKey& leader) {
     if (!pending_ || !changes_primary(pending_->asked.kind) || epoch <= pending_->before) return;
     if (leader != pending_->node) return finish(refused("another node was elected"));
-    if (elections_.manual() || !pending_->left) return finish(ok_status());
-    pending_->polls_at = boot_now() + kSuccessorPoll;
+    if (!pending_->left) return finish(ok_status());
+    if (pending_->polls_at.ns == 0)
+        pending_->polls_at = boot_now() + (elections_.manual() ? Nanos(0) : kSuccessorPoll);
 }
 
-// A token proves only the election. The successor has yet to open its database, and that may fail.
+// A token or a greeting proves only the election. The successor may yet fail to open its gate.
 void Handover::await_successor() {
     if (!pending_ || pending_->polls_at.ns == 0 || boot_now() < pending_->polls_at) return;
     const Member* successor = elections_.list().node_of(pending_->node);
-    if (successor && poll_status(site_.layout, site_.settings, {*successor}, kPollPatience)[0].open)
-        return finish(ok_status());
+    const PolledStatus said =
+        successor ? poll_status(site_.layout, site_.settings, {*successor}, kPollPatience)[0]
+                  : PolledStatus{};
+    if (said.open && !said.opening) return finish(ok_status());
     pending_->polls_at = boot_now() + kSuccessorPoll;
 }
 

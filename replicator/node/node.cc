@@ -226,6 +226,8 @@ void Node::answer_status_asks() {
     const bool lacks_commits = role_.log_state().value_or(failover::LogState{}).lacks_commits;
     Json status = status_document(layout_);
     status["log_lacks_commits"] = lacks_commits;
+    if (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica)
+        status["opening"] = true;
     if (role() == Role::replica) status["unready"] = why_unready_to_lead(layout_, control_);
     const StatusText text{json_line(status)};
     const Epoch epoch = std::max(Epoch(control_->epoch.load()), epoch_guard_.promised());

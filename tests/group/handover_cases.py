@@ -61,3 +61,11 @@ def a_fence_that_cannot_be_written_keeps_a_new_primary_from_opening(lab):
     assert why_not_opened(lab, B)
     lab.must('unfence', B), insert(lab.connect(B), 2), shows(A, 1, 2)
     assert 'mark_pending' not in open(B + '-tanist/node').read()
+
+
+@case
+def a_switchover_reports_no_success_while_its_successor_refuses_writes(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails')
+    assert fail_last_write_of_b(lab, 'switchover', A)['error']['code'] == 'outcome unknown'
+    assert 'living primary' in str(lab.tanist('promote', A, '--yes'))
+    os.remove('fails'), eventually(lambda: not why_not_opened(lab, B)), eventually(lambda: not lab.problems(A))
