@@ -32,6 +32,7 @@
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/primary/last_close.h"
 #include "replicator/process/daemonize.h"
+#include "replicator/process/unfinished_file.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_api.h"
 #include "replicator/status/status.h"
@@ -570,6 +571,7 @@ Result<int> serve(Arguments& arguments) {
 }  // namespace tanist
 
 int main(int argc, char** argv) {
+    tanist::end_on_signals();  // until open_stop_signals()
     tanist::prepare_process();
     tanist::Arguments arguments;
     CLI::App app(

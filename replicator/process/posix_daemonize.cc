@@ -84,8 +84,10 @@ Result<int> open_stop_signals() {
     ignored.sa_handler = SIG_IGN;
     sigset_t stops;
     sigemptyset(&stops);
+    for (int number : {SIGTERM, SIGINT}) sigaddset(&stops, number);
+    // Process 1 loses a signal that is neither blocked nor handled, so this comes first.
+    if (::sigprocmask(SIG_SETMASK, &stops, nullptr) != 0) return system_error("sigprocmask");
     for (int number : {SIGTERM, SIGINT}) {
-        sigaddset(&stops, number);
         if (::sigaction(number, &plain, nullptr) != 0) return system_error("sigaction");
     }
     // The first two come with an error of the call, which can be reported. Operators and logrotate
@@ -95,7 +97,6 @@ Result<int> open_stop_signals() {
     }
     // The parent may have ignored SIGCHLD. Then the exit codes of hooks would be lost.
     if (::sigaction(SIGCHLD, &plain, nullptr) != 0) return system_error("sigaction");
-    if (::sigprocmask(SIG_SETMASK, &stops, nullptr) != 0) return system_error("sigprocmask");
     int fd = ::signalfd(-1, &stops, SFD_CLOEXEC | SFD_NONBLOCK);
     if (fd < 0) return system_error("signalfd");
     return fd;

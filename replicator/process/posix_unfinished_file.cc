@@ -8,6 +8,7 @@
 
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
+#include "replicator/process/signals.h"
 #include "replicator/process/unfinished_file.h"
 
 namespace tanist {
@@ -32,6 +33,7 @@ void remove_and_end(int number) {
 void remove_on_signals(const std::string& path) {
     std::array<char, PATH_MAX>& kept = path_written();
     if (path.size() >= kept.size()) return;
+    const SignalsBlocked blocked;  // a part of the path may name another file
     std::copy(path.begin(), path.end(), kept.begin());
     kept[path.size()] = 0;
     struct sigaction action {};
@@ -46,6 +48,8 @@ void remove_on_signals(const std::string& path) {
 }
 
 }  // namespace
+
+void end_on_signals() { remove_on_signals(""); }
 
 void remove_leftovers(const std::string& prefix) {
     const std::string directory = directory_of(prefix);
@@ -101,11 +105,7 @@ UnfinishedFile::UnfinishedFile(std::string out)
 UnfinishedFile::~UnfinishedFile() {
     const ActingAsOwner owner(directory_of(out_));
     static_cast<void>(remove_path(path_));  // finish() has renamed it, if it was called
-    for (const int number : kSignals) {
-        struct sigaction now {};
-        ::sigaction(number, nullptr, &now);
-        if (now.sa_handler == remove_and_end) ::signal(number, SIG_DFL);
-    }
+    end_on_signals();
 }
 
 }  // namespace tanist

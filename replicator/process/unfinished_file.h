@@ -13,6 +13,9 @@
 
 namespace tanist {
 
+// Those signals end the program from now on, also if it is process 1. Ignored ones stay ignored.
+void end_on_signals();
+
 // refused: `out` exists, or a WAL or journal that SQLite would replay into it.
 Status refuse_taken_name(const std::string& out);
 
@@ -24,7 +27,7 @@ class UnfinishedFile {
   public:
     // Errors: as refuse_taken_name(); io.
     static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out);
-    ~UnfinishedFile();  // restores the default signal handling
+    ~UnfinishedFile();
     File& file() { return file_; }
     Status finish();  // never replaces a file
 

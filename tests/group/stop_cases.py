@@ -80,3 +80,14 @@ def a_signal_ends_a_restore_that_is_process_1(lab):
         outer = lab.spawn(['unshare', '--pid', '--kill-child', lab.build + '/tanist', 'restore', 'archive', 'out.db'], 'restore.log')
     eventually(hangs), os.kill(int(open(f'/proc/{outer.pid}/task/{outer.pid}/children').read()), signal.SIGTERM)
     assert outer.wait(PATIENCE) == 128 + signal.SIGTERM and not glob.glob('out.db*')
+
+
+@case
+def a_signal_ends_a_daemon_that_is_process_1_during_its_set_up(lab):
+    if not MAY_MOUNT:
+        raise Skipped('it must make a namespace')
+    hangs = hang('/node.new-*')
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        outer = lab.spawn(['unshare', '--pid', '--kill-child', lab.build + '/tanistd', '--db', 'a/x.db', '--listen', lab.endpoint('a')], 'a.log')
+    eventually(hangs), os.kill(int(open(f'/proc/{outer.pid}/task/{outer.pid}/children').read()), signal.SIGTERM)
+    assert outer.wait(PATIENCE) == 128 + signal.SIGTERM
