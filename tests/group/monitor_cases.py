@@ -2,6 +2,7 @@
 import struct
 
 from groups import *
+from member_cases import keyed_cluster
 
 ZMQ, XXHASH = ctypes.CDLL('libzmq.so.5'), ctypes.CDLL('libxxhash.so.0')
 ZMQ.zmq_ctx_new.restype = ZMQ.zmq_socket.restype = ctypes.c_void_p
@@ -57,3 +58,12 @@ def dry_runs_that_wait_for_a_silent_member_share_one_plan(lab):
     with lab.hanging_thread('a', 'ship'), concurrent.futures.ThreadPoolExecutor(24) as pool:
         plans = list(pool.map(lambda _: lab.must('promote', 'b', '--dry-run')['plan'], range(24)))
     assert len({plan['next_epoch'] for plan in plans}) <= 16  # each plan draws a random one
+
+
+@case
+def dry_runs_of_a_remote_operator_share_one_plan_despite_their_tickets(lab):
+    keyed_cluster(lab, 'ab'), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
+    words = 'promote', f'tanist://{lab.must("status", "b")["key"]}@{lab.endpoint("b")[6:]}', '--as', 'anna', '--dry-run'
+    eventually(lambda: 'plan' in lab.tanist(*words))
+    with lab.hanging_thread('a', 'ship'):
+        eventually(lambda: len({one.result()['plan']['next_epoch'] for one in [beside(lab.must, *words) for _ in range(6)]}) <= 3)
