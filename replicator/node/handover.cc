@@ -397,7 +397,11 @@ void Handover::cannot_lead(const Error& why) {
     role_.end_daemon_without_role(why);
     // This node would win the next election, too. Another node can win only after the lease.
     role_.suspend_candidacy(boot_now() + 3 * elections_.host()->list().config.timing.lease);
-    finish(why);
+    // The node file may say "primary" by now, and a manual primary needs no further election.
+    const bool may_open = elections_.manual() && !role_.replica();
+    finish(may_open ? Error{Errc::unknown_outcome,
+                            problem + "; it may be the primary after its next start"}
+                    : why);
     elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
 }
 

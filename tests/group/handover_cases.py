@@ -69,3 +69,12 @@ def a_switchover_reports_no_success_while_its_successor_refuses_writes(lab):
     assert fail_last_write_of_b(lab, 'switchover', A)['error']['code'] == 'outcome unknown'
     assert 'living primary' in str(lab.tanist('promote', A, '--yes'))
     os.remove('fails'), eventually(lambda: not why_not_opened(lab, B)), eventually(lambda: not lab.problems(A))
+
+
+@case
+def a_promotion_that_the_next_start_completes_is_not_called_failed(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), lab.must('fence', A), (answers := [])
+    with slow_sync('/b/*/node.new-*', lambda: answers.append(beside(lab.tanist, 'promote', B, '--yes'))):
+        os.symlink('1 fsync:*/b/x.db-tanist', 'fails')
+    lab.nodes['b'].wait(PATIENCE), start(lab, 'b'), insert(lab.connect(B), 2)
+    assert 'unknown' in ((answer := answers[0].result()).get('code') or answer['error']['code'])
