@@ -1,6 +1,6 @@
 """A planned change of the primary meets a fault. It leaves a primary, or its answer says otherwise."""
 from groups import *
-from outdated_cases import slow_sync
+from outdated_cases import interrupt_promotion_of_b, slow_sync
 from stop_cases import hang_in_log_file
 from sync_cases import A, B, set_up, start
 from waiting_cases import three_nodes
@@ -78,3 +78,9 @@ def a_promotion_that_the_next_start_completes_is_not_called_failed(lab):
         os.symlink('1 fsync:*/b/x.db-tanist', 'fails')
     lab.nodes['b'].wait(PATIENCE), start(lab, 'b'), insert(lab.connect(B), 2)
     assert 'unknown' in ((answer := answers[0].result()).get('code') or answer['error']['code'])
+
+
+@case
+def a_start_that_completes_a_promotion_runs_its_hook(lab):
+    interrupt_promotion_of_b(lab), start(lab, 'b', '--on-promote', f'touch {lab.folder}/promoted')
+    eventually(lambda: os.path.exists('promoted'))

@@ -137,7 +137,10 @@ Status RoleChange::start() {
     if (site_.options.patterns != Patterns() && role_.file().role == Role::primary &&
         furthest.end.epoch <= role_.file().epoch)
         TANIST_TRY(add_patterns(site_.api, site_.layout, site_.options.patterns));
-    if (role_.file().role == Role::primary && role_.file().mark_pending) return finish_opening();
+    if (role_.file().role == Role::primary && role_.file().mark_pending) {
+        role_.owe_hooks();
+        return finish_opening();
+    }
     TANIST_TRY(role_.start_engine(false, false, furthest));
     if (role_.file().role == Role::fenced) mark_fenced(0s);
     return ok_status();

@@ -169,9 +169,7 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {
     is_announced_ = event == HookEvent::promote;
-    // Only a service has hooks. A full disk must not stop a change of role.
-    if (site_.options.stands_in)
-        static_cast<void>(File::open(site_.layout.missed_hook(), File::Mode::create));
+    if (site_.options.stands_in) owe_hooks();  // only a service has hooks
     hooks_.post({.event = event,
                  .database = site_.layout.named(),
                  .epoch = file_.epoch,
@@ -180,6 +178,11 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                  .primary = primary,
                  .reason = reason,
                  .lost_commits = lost_commits});
+}
+
+// A full disk must not stop a change of role.
+void RunningRole::owe_hooks() {
+    static_cast<void>(File::open(site_.layout.missed_hook(), File::Mode::create));
 }
 
 // A voter runs on_promote after its election.

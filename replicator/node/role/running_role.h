@@ -68,6 +68,7 @@ class RunningRole {
                   uint64_t lost_commits);
     // For a service, if the role has changed under an engine that stood in for it.
     void run_missed_hooks();
+    void owe_hooks();  // for run_missed_hooks() of this start, or of the next service
     // True if the last hook was on_promote. An earlier daemon may have run that.
     bool is_announced() const { return is_announced_; }
     // Until then a replica reports a log that is not writable, so it is no candidate.
