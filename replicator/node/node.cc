@@ -228,7 +228,10 @@ void Node::answer_status_asks() {
     status["log_lacks_commits"] = lacks_commits;
     if (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica)
         status["opening"] = true;
-    if (role() == Role::replica) status["unready"] = why_unready_to_lead(layout_, control_);
+    if (role() == Role::replica) {
+        const Status room = check_room_for_role(layout_);
+        status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
+    }
     const StatusText text{json_line(status)};
     const Epoch epoch = std::max(Epoch(control_->epoch.load()), epoch_guard_.promised());
     for (const auto& [link, session] : std::exchange(status_asks_, {}))

@@ -84,3 +84,13 @@ def a_promotion_that_the_next_start_completes_is_not_called_failed(lab):
 def a_start_that_completes_a_promotion_runs_its_hook(lab):
     interrupt_promotion_of_b(lab), start(lab, 'b', '--on-promote', f'touch {lab.folder}/promoted')
     eventually(lambda: os.path.exists('promoted'))
+
+
+@case
+def a_primary_stays_if_the_disk_of_its_idle_successor_is_full(lab):
+    lab.small_disk('b'), two_nodes(lab), lab.stop('a'), open(A + '-tanist/tanist.toml', 'a').write('hand_over_on_stop = true')
+    start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 2)
+    with full_disk('b'):
+        (plan := lab.tanist('switchover', A, '--dry-run')), lab.stop('a')
+        assert (roles := [lab.must('status', path)['role'] for path in (A, B)]) == ['primary', 'replica'], roles
+    assert 'is full' in str(plan)

@@ -25,7 +25,6 @@ constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
 constexpr Nanos kSuccessorCheckLasts = 250ms;
-constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
 constexpr Nanos kRoleChangePoll = 1ms;
 constexpr Nanos kCapturePoll = 100us;  // writers wait meanwhile
 
@@ -465,8 +464,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     // While the write lock is held, no further commit can follow the last captured one.
     TANIST_TRY(all_is_captured(*hold));
     // From here on there is no way back to the engine, so the next steps must find room.
-    if (TANIST_TRY(free_bytes(site_.layout.directory)) < kRoomForRole)
-        return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
+    TANIST_TRY(check_room_for_role(site_.layout));
     LogPoint end = role_.engine()->log_end();
     if (!hands_over) TANIST_TRY(keep_led(site_.layout, end.position.epoch));
     role_.stop(Nanos(0));

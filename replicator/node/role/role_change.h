@@ -12,6 +12,9 @@
 
 namespace tanist {
 
+// no_space: a change of role might not be able to write its files. Any thread.
+Status check_room_for_role(const Layout& layout);
+
 class RoleChange {
   public:
     // Both references must outlive this object.

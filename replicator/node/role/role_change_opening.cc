@@ -1,5 +1,6 @@
 // The last steps before this node takes writes, and the check that no other one was promoted.
 #include "replicator/node/role/role_change.h"
+#include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/find_newer_epoch.h"
 
@@ -9,9 +10,15 @@ namespace {
 // A member on a busy machine must not lead the operator to `unfence --force`.
 constexpr Nanos kUnfencePatience = 5s;
 
+constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
 constexpr const char* kCannotOpen = "it is the primary, and takes no writes yet: ";
 
 }  // namespace
+
+Status check_room_for_role(const Layout& layout) {
+    if (TANIST_TRY(free_bytes(layout.directory)) >= kRoomForRole) return ok_status();
+    return Error{Errc::no_space, "the disk of " + layout.directory + " is full"};
+}
 
 Status RoleChange::refuse_successor(const Opening& opening) {
     NodeFile self = role_.file();
