@@ -1,4 +1,6 @@
 """A planned change of the primary meets a fault. It leaves a primary, or its answer says otherwise."""
+import signal
+
 from groups import *
 from outdated_cases import interrupt_promotion_of_b, slow_sync
 from stop_cases import hang_in_log_file
@@ -94,3 +96,14 @@ def a_primary_stays_if_the_disk_of_its_idle_successor_is_full(lab):
         (plan := lab.tanist('switchover', A, '--dry-run')), lab.stop('a')
         assert (roles := [lab.must('status', path)['role'] for path in (A, B)]) == ['primary', 'replica'], roles
     assert 'is full' in str(plan)
+
+
+@case
+def a_successor_that_gets_its_release_after_another_promotion_follows(lab):
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1)
+    with slow_sync('/a/*/node.new-*', lambda: beside(lab.tanist, 'switchover', A, '--to', 'b')):
+        lab.nodes['b'].send_signal(signal.SIGSTOP)
+    eventually(lambda: lab.must('status', A)['role'] == 'replica'), lab.must('promote', 'c/x.db', '--yes')
+    lab.nodes['b'].send_signal(signal.SIGCONT), insert(lab.waiting('c/x.db', 'applied:2'), 2)
+    assert values(B) == [0, 1, 2] and why_not_opened(lab, B)
