@@ -261,7 +261,6 @@ void Node::on_refuse(const NodeKey& from, const Refuse& m) {
 
 void Node::on_release(const NodeKey& from, const ReleaseCert& cert) {
     if (from == self() && cert.epoch == leader_.epoch()) leader_.on_released();
-    if (from == cert.leader) voter_.take_as_greeting(cert);
     voter_.on_release(cert);
     const auto& known = voter_.release();
     if (!known || known->epoch != cert.epoch || known->epoch != voter_.promised()) return;

@@ -244,16 +244,6 @@ void Voter::on_greeted(Epoch epoch, const NodeKey& leader) {
     promised_serial_ = persist();
 }
 
-// A successor forgets its manual leader at a restart, and that leader greets nobody after its
-// release. Any node that may lead could greet instead, so this gives no node a new right.
-void Voter::take_as_greeting(const ReleaseCert& cert) {
-    if (greeted_.first != Epoch(0) || token_) return;
-    if (cert.successor != self() || cert.epoch != hard_state_.promised) return;
-    const Member* leader = config_.find(cert.leader);
-    if (leader != nullptr && leader->may_lead() && verify(cert, config_, context_.signer).ok())
-        on_greeted(cert.epoch, cert.leader);
-}
-
 Voter::Admission Voter::admit(Epoch epoch, const NodeKey& from) const {
     if (epoch < hard_state_.promised) return Admission::stale;
     if (hard_state_.lost || !knows_leader(epoch, from)) {

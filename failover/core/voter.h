@@ -58,7 +58,6 @@ class Voter : NodePart {
     void on_promise_answer(const NodeKey& from, const PromiseAnswer& reply);
     void on_end_answer(const NodeKey& from, const EndAnswer& reply);
     void on_greeted(Epoch epoch, const NodeKey& leader);  // see event::Greeted
-    void take_as_greeting(const ReleaseCert& cert);       // requires: its leader has sent it
     uint64_t persist(std::optional<Token> token = {});    // returns the serial
     void on_persisted(uint64_t serial);
     // Sends the message when the hard state with this serial is durable.

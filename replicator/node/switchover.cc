@@ -34,7 +34,7 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
     // The successor signs its list anew, which would undo every change that it has missed.
     if (member.list != std::pair(list.epoch, list.version))
         return {"lacks the newest member list; it is told soon", kPollAgain};
-    // The engine's report is then of the member's former process, whose log may have been longer.
+    // Without tokens a member accepts a release only from the primary that has greeted it.
     if (list.voters.empty() && member.may_be_removed)
         return {"has not heard this primary since its start, or may be removed; see its status",
                 kPollAgain};

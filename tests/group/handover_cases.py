@@ -14,12 +14,13 @@ def two_nodes(lab, **links):
 
 
 @case
-def a_successor_that_restarts_before_the_release_takes_over(lab):
-    two_nodes(lab, SYNCS_HANG='slow')
-    with slow_sync('/a/*/node.new-*', lambda: beside(lab.tanist, 'switchover', A)):
+def a_successor_that_restarts_before_the_release_needs_a_promotion(lab):
+    two_nodes(lab, SYNCS_HANG='slow'), (answers := [])
+    with slow_sync('/a/*/node.new-*', lambda: answers.append(beside(lab.tanist, 'switchover', A))):
         lab.kill('b')
     eventually(lambda: lab.must('status', A)['role'] == 'replica'), start(lab, 'b')
-    eventually(lambda: not why_not_opened(lab, B)), shows(A, 1, 1)
+    assert answers[0].result()['error']['code'] == 'outcome unknown' and why_not_opened(lab, B)
+    lab.must('promote', B, '--yes'), insert(lab.connect(B), 2), shows(A, 1, 2)
 
 
 @case
