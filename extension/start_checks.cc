@@ -16,8 +16,8 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kComparePoll = 100ms;
-constexpr Nanos kCompareWithin = 1s;     // for a connection without a busy timeout
-constexpr Nanos kAskMembersWithin = 3s;  // an answer takes six round trips of up to 400 ms
+// A starting engine asks the members. An answer takes six round trips of up to 400 ms.
+constexpr Nanos kEngineStartsWithin = 3s;
 
 // Unknown: no engine has run in this boot.
 Role shown_role(const DatabaseFile& file) {
@@ -47,7 +47,7 @@ bool engine_has_compared(DatabaseFile& file) {
     // The first commit that waits must not create the file `waited` before the engine has looked.
     if (!file.settings.commit.rule.waits() && !path_exists(file.layout.waited())) return true;
     const std::string before = std::exchange(file.last_error, "");
-    const Instant deadline = boot_now() + kCompareWithin;
+    const Instant deadline = boot_now() + kEngineStartsWithin;  // without a busy timeout
     bool has_timeout = false;
     while (shown_role(file) == Role::unknown) {
         read_role_again(file);
@@ -78,7 +78,7 @@ bool engine_has_compared(DatabaseFile& file) {
 // waits for no replica must not depend on an engine, so this wait is short and never fails.
 void let_engine_ask_members(DatabaseFile& file) {
     if (!path_exists(file.layout.members())) return;
-    for (const Instant give_up = boot_now() + kAskMembersWithin; boot_now() < give_up;) {
+    for (const Instant give_up = boot_now() + kEngineStartsWithin; boot_now() < give_up;) {
         const Role role = shown_role(file);
         if (role != Role::unknown && (role != Role::primary || !has_no_engine(file))) return;
         // An older block may still show the problem of an earlier engine, or of the original.

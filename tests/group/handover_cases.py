@@ -108,3 +108,11 @@ def a_successor_that_gets_its_release_after_another_promotion_follows(lab):
     eventually(lambda: lab.must('status', A)['role'] == 'replica'), lab.must('promote', 'c/x.db', '--yes')
     lab.nodes['b'].send_signal(signal.SIGCONT), insert(lab.waiting('c/x.db', 'applied:2'), 2)
     assert values(B) == [0, 1, 2] and why_not_opened(lab, B)
+
+
+@case
+def a_frozen_member_fails_no_first_write_without_a_busy_timeout(lab):
+    create(A), set_up(lab), insert(db := lab.waiting(A), 1), db.close(), lab.stop('a')
+    os.remove(A + '-tanist/control'), lab.nodes['b'].send_signal(signal.SIGSTOP)
+    (db := lab.connect(A)).execute('PRAGMA busy_timeout=0'), (started := beside(start, lab, 'a'))
+    insert(db, 2), started.result()
