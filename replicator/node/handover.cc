@@ -470,7 +470,9 @@ void Handover::await_successor() {
     const PolledStatus said =
         successor ? poll_status(site_.layout, site_.settings, {*successor}, kPollPatience)[0]
                   : PolledStatus{};
-    if (said.open && !said.opening) return finish(ok_status());
+    // A manual primary needs no further election, so a stop or a fence since then undoes nothing.
+    const bool has_opened = elections_.manual() ? said.reached || !said.runs : said.open;
+    if (has_opened && !said.opening) return finish(ok_status());
     pending_->polls_at = boot_now() + kSuccessorPoll;
 }
 
