@@ -16,6 +16,8 @@ namespace {
 // A promise lasts seconds. A larger number is not a valid answer.
 constexpr double kWithholdsSecondsMax = 86'400;
 
+// The first byte may take this many times as long as the connection. It needs twice as long.
+constexpr int kGreetingAfterConnects = 4;
 // An answer may take this many times as long as the first byte.
 constexpr int kAnswerAfterGreetings = 8;
 // A dying process drops connections shortly before its port refuses them: probe again. A
@@ -33,6 +35,7 @@ struct Question {
     Instant give_up{0};
     size_t probes_again = 0;
     Instant probes_at = kNever;  // time of the next probe
+    Nanos connected_after{0};    // zero: not yet
 };
 
 // All open questions.
@@ -76,7 +79,8 @@ class Poll {
     // one and then drop it, so an earlier acceptance does not count.
     Instant end_of(const Question& question) const {
         if (!question.probe.is_accepted()) return question.give_up;
-        return std::max(question.give_up, began_ + kPollPatience);
+        return std::max({question.give_up, began_ + kPollPatience,
+                         began_ + kGreetingAfterConnects * question.connected_after});
     }
 
     void take(const Incoming& incoming) {
@@ -105,6 +109,8 @@ class Poll {
             }
             const bool hoped = question.probe.fd() >= 0;
             const auto seen = question.probe.poll();
+            if (question.probe.is_accepted() && question.connected_after == 0s)
+                question.connected_after = now - began_;
             question.answer->runs |= seen == EndpointProbe::Seen::greeted;
             const bool again = question.probes_again < kProbesAgainAfter.size();
             const bool due = question.probes_at != kNever;

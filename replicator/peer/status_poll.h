@@ -78,14 +78,14 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into);
 // `answers` include this node's own status. Only manual failover needs this test.
 bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> answers);
 
-// How long an operator's command waits for the first byte of a node.
+// How long an operator's command waits for a connection to a node.
 constexpr Nanos kPollPatience = std::chrono::seconds(1);
 
 // Returns the answers in the order of `members`; uses the keys of this node. A node that refuses
 // the connection is given up at once. A node that sends nothing is given up after `patience`. If
 // the first byte arrives, its delay gives the round-trip time, and the node may take 8 times that
 // delay to answer. An answer needs about six round trips. A node that accepts the connection gets
-// kPollPatience at least.
+// kPollPatience at least, and more if the connection was slow.
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,
                                       const std::vector<Member>& members, Nanos patience);
 // Error: a member is silent only because this node could not ask it.

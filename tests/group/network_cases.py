@@ -1,5 +1,6 @@
 """Name servers that are silent, and links that are slow, long or cut."""
 import asyncio
+import queue
 import random
 import signal
 import socket
@@ -9,7 +10,7 @@ import power_cases
 import sync_cases
 from groups import *
 from limit_cases import single_pair
-from member_cases import keyed_cluster
+from member_cases import key, keyed_cluster, knows_rotation, use_invitations
 from voter_cases import elect, voters
 from witness_cases import take_no_new_connections, takes_writes
 
@@ -159,3 +160,51 @@ def a_primary_takes_its_lost_records_back_across_a_long_network(lab):
 def the_doctor_advises_no_removal_of_a_replica_across_a_long_network(lab):
     create('a/x.db'), sync_cases.set_up(lab), relay(lab, 'b', delay=0.25)
     assert 'b.sock answers' in str(lab.tanist('doctor', 'a/x.db'))
+
+
+@contextlib.contextmanager
+def own_network():
+    """Yields the device that gets all packets for 10.0.0.0/16. This machine is 10.0.0.1."""
+    CLONE_NEWNET, TUNSETIFF, PLAIN_TUN = 0x40000000, 0x400454CA, (0x1001).to_bytes(2, sys.byteorder)
+    with open('/proc/self/ns/net') as usual:
+        if not os.access('/dev/net/tun', os.W_OK) or LIBC.unshare(CLONE_NEWNET) != 0:
+            raise Skipped('it must make a network')
+        try:
+            fcntl.ioctl(device := os.open('/dev/net/tun', os.O_RDWR), TUNSETIFF, b'far'.ljust(16, b'\0') + PLAIN_TUN + bytes(22))
+            subprocess.run('ip link set lo up && ip addr add 10.0.0.1/16 dev far && ip link set far up', shell=True, check=True)
+            yield device
+        finally:
+            LIBC.setns(usual.fileno(), CLONE_NEWNET)
+
+
+@contextlib.contextmanager
+def distant_cluster(lab, nodes, round_trip, *options):
+    """A keyed cluster with the profile wan. After its set-up each packet is delayed. A relay cannot delay TCP's handshake."""
+    packets, delay = queue.Queue(), 0
+
+    def take():
+        while packet := os.read(device, 2000):
+            if packet[0] >> 4 == 4:  # it returns with source and destination exchanged
+                packets.put((time.monotonic() + delay, packet[:12] + packet[16:20] + packet[12:16] + packet[20:]))
+
+    def deliver():
+        for due, packet in iter(packets.get, None):
+            time.sleep(max(0, due - time.monotonic())), os.write(device, packet)
+
+    def start(node):
+        with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=lab.endpoint(node).replace('.1:', '.2:'), TANIST_FAILOVER_PROFILE='wan'):
+            Groups.start(lab, node)
+    with own_network() as device:
+        in_background(take), in_background(deliver), use_invitations(lab)
+        lab.start, lab.endpoint = start, lambda node: f'tcp://10.0.0.1:{7000 + ord(node)}'
+        create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options)
+        if options:
+            lab.leader(), lab.streams('a', len(nodes.replace('w', '')) - 1)
+        delay = round_trip / 2
+        yield
+
+
+@case
+def a_distant_primary_is_not_taken_for_dead(lab):
+    with distant_cluster(lab, 'ab', 0.53):
+        assert 'a living primary' in str(lab.tanist('promote', 'b', '--dry-run'))
