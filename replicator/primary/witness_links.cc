@@ -7,7 +7,8 @@
 namespace tanist {
 namespace {
 
-constexpr int kListsUnansweredMax = 3;
+// One list leaves each second. The first answer of a distant witness needs six round trips.
+constexpr int kListsUnansweredMax = 4;
 
 }  // namespace
 
@@ -28,9 +29,9 @@ void WitnessLinks::maintain(const std::vector<Member>& witnesses, Instant now) {
 }
 
 void WitnessLinks::say(const Member& witness, Peer& peer) {
-    // A distant witness needs five round trips. During a rotation the other key is tried sooner.
-    if (peer.link != 0 &&
-        peer.unanswered >= (witness.old_key.is_zero() ? kListsUnansweredMax : 1)) {
+    // During a rotation each key first gets a short attempt, which is enough for a near witness.
+    const bool is_short = !witness.old_key.is_zero() && peer.attempts <= 2;
+    if (peer.link != 0 && peer.unanswered >= (is_short ? 1 : kListsUnansweredMax)) {
         peer_auth_.link().close(peer.link);
         peer.link = 0;
     }

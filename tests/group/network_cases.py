@@ -208,3 +208,9 @@ def distant_cluster(lab, nodes, round_trip, *options):
 def a_distant_primary_is_not_taken_for_dead(lab):
     with distant_cluster(lab, 'ab', 0.53):
         assert 'a living primary' in str(lab.tanist('promote', 'b', '--dry-run'))
+
+
+@case
+def a_distant_witness_gets_its_new_key(lab):
+    with distant_cluster(lab, 'abw', 0.3):
+        (old := key(lab, 'w')), lab.must('keys', 'rotate', 'w'), eventually(lambda: key(lab, 'w') != old and not knows_rotation('a'))
