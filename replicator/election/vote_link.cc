@@ -151,7 +151,9 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
     } else if (peer.held.ns == 0) {
         peer.held = now;
     }
-    const Nanos patience = unsure ? peer.patience / kPartForEachKey : peer.patience;
+    const Nanos if_near = unsure ? peer.patience / kPartForEachKey : peer.patience;
+    // A shorter attempt would end before a distant voter can answer.
+    const Nanos patience = is_far_ ? kSilentAtMost : if_near;
     const bool silent = peer.asked.ns != 0 && now - peer.asked >= patience;
     return silent || (peer.held.ns != 0 && now - peer.held >= patience);
 }

@@ -27,7 +27,9 @@ inline uint64_t tag_of(const NodeKey& voter) { return hash64(voter.bytes); }
 
 class VoteLink {
   public:
-    VoteLink(Layout layout, const Settings& settings) : peer_auth_(std::move(layout), settings) {}
+    VoteLink(Layout layout, const Settings& settings)
+        : peer_auth_(std::move(layout), settings),
+          is_far_(settings.failover.profile == FailoverSettings::Profile::wan) {}
     // Call this before the link's thread starts.
     Status open(const VoterList& list);
 
@@ -74,6 +76,7 @@ class VoteLink {
     bool data_lacks_list(Instant now) const;
 
     PeerAuth peer_auth_;
+    bool is_far_;
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;

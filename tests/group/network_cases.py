@@ -214,3 +214,11 @@ def a_distant_primary_is_not_taken_for_dead(lab):
 def a_distant_witness_gets_its_new_key(lab):
     with distant_cluster(lab, 'abw', 0.3):
         (old := key(lab, 'w')), lab.must('keys', 'rotate', 'w'), eventually(lambda: key(lab, 'w') != old and not knows_rotation('a'))
+
+
+@case
+def distant_voters_elect_while_their_rotations_wait(lab):
+    with distant_cluster(lab, 'abc', 0.3, *AUTOMATIC):
+        lab.must('pause', 'a'), lab.must('keys', 'rotate', 'b'), lab.must('keys', 'rotate', 'c')
+        eventually(lambda: all(open(node + '/.group-tanist/members').read().count('old_key') == 2 for node in 'bc'))
+        lab.kill(*'abc'), lab.start('b'), lab.start('c'), eventually(lambda: 'error' not in lab.tanist('promote', 'b', '--yes'))
