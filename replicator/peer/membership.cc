@@ -258,7 +258,7 @@ Result<std::string> tell_of_removal(const Layout& layout, const Member& removed)
     Call call = TANIST_TRY(Call::open(removed.endpoint, removed.plain ? nullptr : &self, key));
     call.ask(Removal{encode_member_list(list)});
     TANIST_TRY(call.answer<MembersHave>(
-        kListSpreadsWithin, "it runs and does not confirm; its version may be too old"));
+        kFirstAnswerPatience, "it runs and does not confirm; its version may be too old"));
     return std::string();
 }
 

@@ -222,3 +222,10 @@ def distant_voters_elect_while_their_rotations_wait(lab):
         lab.must('pause', 'a'), lab.must('keys', 'rotate', 'b'), lab.must('keys', 'rotate', 'c')
         eventually(lambda: all(open(node + '/.group-tanist/members').read().count('old_key') == 2 for node in 'bc'))
         lab.kill(*'abc'), lab.start('b'), lab.start('c'), eventually(lambda: 'error' not in lab.tanist('promote', 'b', '--yes'))
+
+
+@case
+def a_distant_member_tells_its_status_and_hears_of_its_removal(lab):
+    with distant_cluster(lab, 'ab', 0.53):
+        lab.must('status', f'tanist://{key(lab, "b")}@10.0.0.2:7098', '--as', 'a')
+        assert 'does not' not in str(lab.must('members', 'remove', 'a', 'b'))
