@@ -45,6 +45,9 @@ using namespace std::literals;
 
 constexpr auto kDrainPatience = 10s;
 constexpr auto kHandOverPatience = 5s;
+// A hand-over makes several connections in turn, and each needs six round trips. Together with the
+// drain it must fit the 30 s that the service unit allows.
+constexpr auto kHandOverPatienceIfFar = 15s;
 constexpr Nanos kTurnPollEvery = 50ms;
 constexpr std::chrono::hours kForEver = 24h * 365 * 100;
 constexpr Nanos kTurnPatience = kDrainPatience + 5s;
@@ -302,7 +305,8 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
     const bool ended_itself = node->finished(&reason);
     if (node->lost_its_directory())
         leave_moved_directory(reason, node->new_place(), options.stands_in);
-    if (!ended_itself) node->hand_over(kHandOverPatience);
+    const bool far = options.settings.failover.profile == FailoverSettings::Profile::wan;
+    if (!ended_itself) node->hand_over(far ? kHandOverPatienceIfFar : kHandOverPatience);
     node->stop(kDrainPatience);
     note(NoteLevel::info, "stopped", {{"reason", ended_itself ? reason : "asked by a signal"}});
     return ended_itself && !options.stands_in ? kExitFailed : kExitDone;

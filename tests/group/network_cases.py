@@ -229,3 +229,9 @@ def a_distant_member_tells_its_status_and_hears_of_its_removal(lab):
     with distant_cluster(lab, 'ab', 0.53):
         lab.must('status', f'tanist://{key(lab, "b")}@10.0.0.2:7098', '--as', 'a')
         assert 'does not' not in str(lab.must('members', 'remove', 'a', 'b'))
+
+
+@case
+def a_stop_hands_over_to_a_distant_replica(lab):
+    with distant_cluster(lab, 'ab', 0.48):
+        lab.stop('a'), eventually(lambda: lab.must('status', 'b')['role'] == 'primary')
