@@ -470,8 +470,8 @@ void Handover::await_successor() {
     const PolledStatus said =
         successor ? poll_status(site_.layout, site_.settings, {*successor}, kPollPatience)[0]
                   : PolledStatus{};
-    // A manual primary needs no further election, so a stop or a fence since then undoes nothing.
-    const bool has_opened = elections_.manual() ? said.reached || !said.runs : said.open;
+    // A manual primary needs no further election, so a fence since then undoes nothing.
+    const bool has_opened = elections_.manual() ? said.reached : said.open;
     if (has_opened && !said.opening) return finish(ok_status());
     pending_->polls_at = boot_now() + kSuccessorPoll;
 }

@@ -116,3 +116,10 @@ def a_frozen_member_fails_no_first_write_without_a_busy_timeout(lab):
     os.remove(A + '-tanist/control'), lab.nodes['b'].send_signal(signal.SIGSTOP)
     (db := lab.connect(A)).execute('PRAGMA busy_timeout=0'), (started := beside(start, lab, 'a'))
     insert(db, 2), started.result()
+
+
+@case
+def a_switchover_reports_no_success_if_its_successor_dies_before_it_takes_writes(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), (answer := beside(fail_last_write_of_b, lab, 'switchover', A))
+    eventually(lambda: 'Too many open' in lab.problems(B) and lab.must('status', A)['epoch'] > 1), lab.kill('b')
+    assert answer.result()['error']['code'] == 'outcome unknown'
