@@ -137,9 +137,8 @@ Status RoleChange::start() {
         furthest.end.epoch <= role_.file().epoch)
         TANIST_TRY(add_patterns(site_.api, site_.layout, site_.options.patterns));
     if (role_.file().role == Role::primary && role_.file().mark_pending) {
-        const Status opened = finish_opening();
-        if (role_.file().role == Role::primary) role_.owe_hooks();  // a demotion runs its own
-        return opened;
+        role_.owe_hooks();  // first: a hook that runs twice does less harm than a lost one
+        return finish_opening();
     }
     TANIST_TRY(role_.start_engine(false, false, furthest));
     if (role_.file().role == Role::fenced) mark_fenced(0s);
