@@ -9,6 +9,7 @@ namespace {
 
 constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
+constexpr Nanos kStopAwaitsBacklog = 5s;  // writers wait meanwhile
 constexpr Nanos kStopAwaitsLastCommit = 500ms;
 constexpr Nanos kSuccessorPoll = 15ms;
 
@@ -71,7 +72,8 @@ void Handover::carry_out(node_order::Leave& order) {
         std::ranges::all_of(elections_.other_members(), is_local))
         return order.done(false);
     if (role_.engine() && failed_drains_ > 0) {
-        if (const Status shipped = elections_.ship_commits(order.give_up); !shipped) {
+        const Instant give_up = std::min(order.give_up, boot_now() + kStopAwaitsBacklog);
+        if (const Status shipped = elections_.ship_commits(give_up); !shipped) {
             note(NoteLevel::warning, "no replica took over", {{"reason", shipped.error().message}});
             return order.done(false);
         }
