@@ -151,9 +151,9 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
     } else if (peer.held.ns == 0) {
         peer.held = now;
     }
-    const Nanos if_near = unsure ? peer.patience / kPartForEachKey : peer.patience;
     // A shorter attempt would end before a distant voter can answer.
-    const Nanos patience = is_far_ ? kSilentAtMost : if_near;
+    const Nanos for_each_key = is_far_ ? kSilentAtMost : peer.patience / kPartForEachKey;
+    const Nanos patience = unsure ? for_each_key : peer.patience;
     const bool silent = peer.asked.ns != 0 && now - peer.asked >= patience;
     return silent || (peer.held.ns != 0 && now - peer.held >= patience);
 }
