@@ -118,7 +118,8 @@ def lost_commits_are_saved_although_their_file_waits_behind_many_large_ones(lab)
     os.mkdir('new'), [create(f'new/{number}.db', megabytes=3) for number in range(40)]
     [os.rename(f'new/{number}.db', f'a/{number}.db') for number in range(40)], eventually(lambda: logged(lab, 'a') > 8)
     os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: logged(lab, 'a') > 16)
-    run('a/z.db', 'INSERT INTO t VALUES(4)'), shows('b/z.db', 1, 4)  # its close hides the loss
+    run('a/z.db', 'INSERT INTO t VALUES(4)')  # its close hides the loss
+    eventually(lambda: values('b/z.db') == [1, 4], '120 MB have crossed the narrow link', 3 * PATIENCE)
     assert lab.saved('a') == [[1, 3]]
 
 
