@@ -17,6 +17,9 @@ namespace {
 constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
+// Each round costs both nodes a commit, and the replica a sync. If processors are scarce, short
+// rounds make a backlog grow. So commits get more time if nothing else waits for the round's end.
+constexpr Nanos kCommitsAloneLongest = 40ms;
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kOverdueAfter = 200ms;
 constexpr Nanos kAfterPackFailure = 200ms;
@@ -341,7 +344,9 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
 // Hundreds of writers leave the packer little of its time. If only time bounded their queue, each
 // sync of the pack would answer few of them. Too many answers at once would overwrite each other.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
-    const Instant end = boot_now() + kQueueLongest;
+    const bool is_alone = queue == Queue::commits && files.size() == round_files_ &&
+                          backlog_.empty() && untidy_.empty() && !commits_wait();
+    const Instant end = boot_now() + (is_alone ? kCommitsAloneLongest : kQueueLongest);
     int64_t owed =
         queue == Queue::awaited ? std::min<size_t>(files.size(), ControlGroup::kAnswers) / 2 : 0;
     for (const auto& [since, name] : files) {
