@@ -138,7 +138,7 @@ Status Packer::accept_directory(const std::string& directory,
 // A scan does not show the order of changes, so a deletion must wait for all that it has found.
 Status Packer::take_backlog() {
     size_t jobs = std::ranges::count_if(work_, [now = boot_now()](const auto& one) {
-        return one.second.due <= now && !one.second.job;
+        return one.second.due <= now && one.second.queue() == Queue::bulk;
     });
     jobs = std::min(jobs, kBacklogJobs - 1);
     for (size_t polls = 0; polls < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();

@@ -30,10 +30,26 @@ def frozen(lab, node):
     lab.nodes[node].send_signal(signal.SIGCONT)
 
 
+def keep_busy(lab, paths):
+    writer = lab.spawn([sys.executable, '-c', f"""if 1:
+        import sqlite3
+        dbs = [sqlite3.connect(path).executescript('PRAGMA synchronous=OFF; INSERT INTO t VALUES(0)') for path in {paths}]
+        print(flush=True)
+        while True:
+            [db.executescript('UPDATE t SET v = v + 1') for db in dbs]"""], 'writer.log', stdout=subprocess.PIPE)
+    assert writer.stdout.readline()
+
+
 def changes_after(name):
     """How many changes the pack got after the last one of this database."""
     with stock('b/.group', 'ro') as pack:
         return pack.execute('SELECT count(*) FROM changes, files WHERE CAST(files.name AS TEXT) = ? AND number > change', (name,)).fetchone()[0]
+
+
+def round_of(name):
+    """The number of the pack's transaction that has changed this database last."""
+    with stock('b/.group', 'ro') as pack:
+        return pack.execute('SELECT txn FROM files WHERE CAST(name AS TEXT) = ?', (name,)).fetchone()[0]
 
 
 @case
@@ -54,6 +70,15 @@ def a_waiting_commit_is_packed_before_the_commits_of_a_crowd(lab):
         assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
     become_equal('a', 'b')
     assert changes_after('x.db') > 250
+
+
+@case
+def the_scan_after_a_boot_keeps_its_pace_beside_busy_databases(lab):
+    paths = crowd('a', 1500)
+    create('a/z.db'), lab.cluster(), lab.stop('a'), os.remove('a/.group-tanist/ledger'), run('a/z.db', 'INSERT INTO t VALUES(1)')
+    before = round_of('z.db')
+    keep_busy(lab, paths[:300]), lab.start('a'), shows('b/z.db', 1)
+    assert round_of('z.db') - before < 500
 
 
 @case
