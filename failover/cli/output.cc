@@ -46,9 +46,13 @@ void print_json(const Json& json) {
     std::fflush(stdout);
 }
 
+Json error_json(const Error& error) {
+    return {{"code", to_string(error.code)}, {"message", error.message}};
+}
+
 ExitCode print_error(const Error& error, bool json, ExitCode code) {
     if (json) {
-        print_json({{"error", {{"code", to_string(error.code)}, {"message", error.message}}}});
+        print_json({{"error", error_json(error)}});
     } else {
         std::fprintf(stderr, "tanist: %s\n", printable(error.message).c_str());
     }

@@ -17,6 +17,7 @@ void print_line(const std::string& text);
 void print_json(const Json& json);
 // Prints `result` for programs, or `sentence` for people. Returns kExitDone.
 ExitCode print_done(const Json& result, const std::string& sentence, bool json);
+Json error_json(const Error& error);  // the value of "error" in every command
 // To stderr for people, as {"error": ...} to stdout for programs.
 ExitCode print_error(const Error& error, bool json, ExitCode code);
 

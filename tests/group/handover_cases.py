@@ -80,7 +80,7 @@ def a_promotion_that_the_next_start_completes_is_not_called_failed(lab):
     with slow_sync('/b/*/node.new-*', lambda: answers.append(beside(lab.tanist, 'promote', B, '--yes'))):
         os.symlink('1 fsync:*/b/x.db-tanist', 'fails')
     lab.nodes['b'].wait(PATIENCE), start(lab, 'b'), insert(lab.connect(B), 2)
-    assert 'unknown' in ((answer := answers[0].result()).get('code') or answer['error']['code'])
+    assert answers[0].result()['error']['code'] == 'outcome unknown'
 
 
 @case

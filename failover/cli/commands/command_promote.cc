@@ -1,5 +1,5 @@
 // The commands that need the operator's consent: promote and recover. Each shows its plan, asks,
-// then carries it out. With --json nobody is asked, and the daemon's answer is printed as it comes.
+// then carries it out. With --json nobody is asked, and a failure shows its plan, too.
 #include <cstdio>
 
 #include "failover/cli/node_command.h"
@@ -134,6 +134,7 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
     Json whole;
     const Result<Json> result = command_node(options, command.kind, command.patience, &whole);
     if (options.json && whole.is_object()) {
+        if (!result) whole["error"] = error_json(result.error());
         print_json(whole);
         return result ? kExitDone : exit_code_of(result.error());
     }
