@@ -472,9 +472,14 @@ void Handover::await_successor() {
     const PolledStatus said =
         successor ? poll_status(site_.layout, site_.settings, {*successor}, kPollPatience)[0]
                   : PolledStatus{};
-    // A manual primary needs no further election, so a fence since then undoes nothing.
+    // A manual primary needs no further election, so a fence after its opening undoes nothing.
     const bool has_opened = elections_.manual() ? said.reached : said.open;
     if (has_opened && !said.opening) return finish(ok_status());
+    if (said.opening && said.role == "fenced") {
+        return finish(Error{Errc::unknown_outcome,
+                            pending_->target + " was fenced before it took writes, and this node "
+                                               "gave its epoch up; see tanist status there"});
+    }
     pending_->polls_at = boot_now() + kSuccessorPoll;
 }
 

@@ -226,7 +226,8 @@ void Node::answer_status_asks() {
     const bool lacks_commits = role_.log_state().value_or(failover::LogState{}).lacks_commits;
     Json status = status_document(layout_);
     status["log_lacks_commits"] = lacks_commits;
-    if (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica)
+    if (role_.has_unfinished_promotion() ||
+        (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica))
         status["opening"] = true;
     if (role() == Role::replica) {
         const Status room = check_room_for_role(layout_);

@@ -32,7 +32,7 @@ struct PolledStatus {
     bool whole = false;                 // its log can bring its database up to log_end
     bool superseded = false;            // it is about to become a replica
     bool open = false;                  // it takes writes
-    bool opening = false;               // `open` is not true yet, and may be at any moment
+    bool opening = false;               // despite `open`, no writes since its last promotion
     bool blocks_election = false;       // its disk fails, and its log may lack its commits
     bool has_unpacked_commits = false;  // a group's files may be ahead of log_end
     bool lacks_commits = false;         // see failover::LogState

@@ -17,3 +17,11 @@ def all_commands_about_roles_give_their_error_in_one_form(lab):
     for command in 'switchover', 'fence', 'unfence', 'pause', 'resume', 'degrade', 'recover --accept-suspect', 'promote':
         assert set((answer := lab.tanist(*command.split(), B))['error']) == {'code', 'message'}, answer
     assert answer['code'] == 'refused' and answer['done'] is False and answer['plan']['impossible']
+
+
+@case
+def a_switchover_reports_no_success_if_its_successor_is_fenced_before_it_takes_writes(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), (answer := beside(fail_last_write_of_b, lab, 'switchover', A))
+    eventually(lambda: 'Too many open' in lab.problems(B)), lab.tanist('fence', B), os.remove('fails'), lab.must('fence', B)
+    assert answer.result()['error']['code'] == 'outcome unknown'
+    lab.must('unfence', B), insert(lab.connect(B), 2), shows(A, 1, 2)

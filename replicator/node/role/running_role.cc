@@ -227,6 +227,11 @@ bool RunningRole::finished(std::string* reason) const {
     return running_.engine && running_.engine->finished(reason);
 }
 
+bool RunningRole::has_unfinished_promotion() const {
+    std::lock_guard lock(mutex_);
+    return file_.mark_pending;
+}
+
 bool RunningRole::belongs_to(const ClusterId& cluster, const GroupId& group) const {
     std::lock_guard lock(mutex_);
     return file_.cluster == cluster && file_.group == group;

@@ -77,6 +77,7 @@ class RunningRole {
     // -- any thread
     Role role() const { return role_.load(); }
     Epoch epoch() const { return Epoch{epoch_.load()}; }
+    bool has_unfinished_promotion() const;  // also if a fence or a demotion has ended it
     bool belongs_to(const ClusterId& cluster, const GroupId& group) const;
     // Nothing: a role is ending or beginning.
     std::optional<failover::LogState> log_state() const;
