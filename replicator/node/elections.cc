@@ -265,9 +265,25 @@ Status Elections::start_manual() {
     }
     voters_ = manual_voters(known, role_.file().group, self_, site_.settings);
     TANIST_TRY(failover::check(voters_.config));
-    TANIST_TRY(manual_promise(site_.layout, self_));
+    TANIST_TRY(check_ballot());
     needed_ = boot_now();
     return start_host();
+}
+
+// A candidate gets no answer from a voter that cannot start, so only the status can say why.
+Status Elections::check_ballot() {
+    const Result<Epoch> promised = manual_promise(site_.layout, self_);
+    const Status outcome = promised ? ok_status() : promised.error();
+    show_voting(outcome);
+    return outcome;
+}
+
+// The role's own problems go first, because the role may not show them again.
+void Elections::show_voting(const Status& outcome) {
+    const bool is_shown = site_.control->problem_topic == Topic::vote;
+    if (outcome && is_shown) site_.control.set_problem("");
+    if (outcome || (!is_shown && !site_.control.problem().empty())) return;
+    site_.control.set_problem("it does not vote: " + outcome.error().message, Topic::vote);
 }
 
 void Elections::take(failover::event::Received& vote) {
@@ -302,6 +318,7 @@ Status Elections::start_host() {
                         }};
     auto started = std::make_unique<FailoverHost>(std::move(start), site_.host.epoch_guard());
     TANIST_TRY(started->start());
+    show_voting(ok_status());
     std::lock_guard lock(mutex_);
     host_ = std::move(started);
     was_away_ = false;
@@ -325,6 +342,8 @@ void Elections::maintain(bool busy) {
     if (manual()) {
         if (busy) needed_ = boot_now();
         if (boot_now() - needed_ >= kManualHostStays) stop(false);
+        if (!host_ && site_.control->problem_topic == Topic::vote && revivals_.allows(boot_now()))
+            static_cast<void>(check_ballot());
         return;
     }
     suspect_restored_log();
@@ -346,7 +365,7 @@ void Elections::revive() {
     stop(false);
     if (auto started = start(); !started) {
         note(NoteLevel::error, "elections", {{"reason", started.error().message}});
-        site_.control.set_problem("it does not vote: " + started.error().message);
+        show_voting(started);
     }
 }
 

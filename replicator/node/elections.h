@@ -95,6 +95,8 @@ class Elections {
                  const MemberList* received = nullptr);
     void follow_addresses();
     void stop_for_new_list();
+    Status check_ballot();  // requires: failover is manual, and no host runs
+    void show_voting(const Status& outcome);
     void revive();
     Status store_suspicion();
     Status suspect_restored_directory(bool votes);

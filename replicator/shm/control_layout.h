@@ -229,6 +229,7 @@ enum class Topic : uint32_t {
     rule = 4,
     start = 5,  // a service holds ship.lock, and waits until it can start
     loss = 6,   // a database of a group has lost commits
+    vote = 7,   // this node cannot vote
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

@@ -25,3 +25,17 @@ def a_switchover_reports_no_success_if_its_successor_is_fenced_before_it_takes_w
     eventually(lambda: 'Too many open' in lab.problems(B)), lab.tanist('fence', B), os.remove('fails'), lab.must('fence', B)
     assert answer.result()['error']['code'] == 'outcome unknown'
     lab.must('unfence', B), insert(lab.connect(B), 2), shows(A, 1, 2)
+
+
+@case
+def a_manual_voter_has_a_problem_while_it_cannot_use_its_ballot(lab):
+    two_nodes(lab, CALL_FAILS='fails'), lab.must('fence', A), os.symlink('0 open:*/a/*/ballot', 'fails')
+    assert 'error' in lab.tanist('promote', B) and 'it does not vote: cannot open' in lab.problems(A)
+    os.remove('fails'), eventually(lambda: 'does not vote' not in lab.problems(A)), lab.must('promote', B)
+
+
+@case
+def a_voter_that_can_use_its_ballot_again_has_no_problem(lab):
+    three_voters(lab, SYNCS_FAIL='fails'), os.symlink('/c/*/ballot', 'fails'), lab.tanist('pause', 'a')
+    eventually(lambda: 'it does not vote' in lab.problems('c')), os.remove('fails')
+    eventually(lambda: 'it does not vote' not in lab.problems('c'))
