@@ -232,6 +232,7 @@ void Node::answer_status_asks() {
     if (role() == Role::replica) {
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
+        if (control_->problem_topic == Topic::vote) status["unready"] = control_.problem();
     }
     const StatusText text{json_line(status)};
     const Epoch epoch = std::max(Epoch(control_->epoch.load()), epoch_guard_.promised());

@@ -39,3 +39,10 @@ def a_voter_that_can_use_its_ballot_again_has_no_problem(lab):
     three_voters(lab, SYNCS_FAIL='fails'), os.symlink('/c/*/ballot', 'fails'), lab.tanist('pause', 'a')
     eventually(lambda: 'it does not vote' in lab.problems('c')), os.remove('fails')
     eventually(lambda: 'it does not vote' not in lab.problems('c'))
+
+
+@case
+def a_switchover_does_not_begin_if_its_successor_is_known_not_to_vote(lab):
+    two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 open:*/b/*/ballot', 'fails')
+    eventually(lambda: 'b cannot take over: it does not vote' in str(lab.tanist('switchover', A, '--dry-run')))
+    os.remove('fails'), lab.must('switchover', A)
