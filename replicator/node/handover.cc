@@ -279,16 +279,30 @@ void Handover::maintain() {
     if (boot_now() >= pending_->give_up) give_up();
 }
 
+// Returns "; NAME says: PROBLEM" for each member that has one. An automatic election may need this
+// thread at any moment, so nobody is asked then.
+std::string Handover::ask_for_problems() {
+    if (!elections_.manual()) return "";
+    const std::vector<Member> members = elections_.other_members();
+    const auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);
+    std::string problems;
+    for (size_t i = 0; i < answers.size(); ++i) {
+        if (!answers[i].engine_problem.empty())
+            problems += "; " + members[i].name + " says: " + answers[i].engine_problem;
+    }
+    return problems;
+}
+
 void Handover::give_up() {
     const failover::NodeView view = elections_.host()->view();
     if (pending_->asked.kind == Kind::switchover && pending_->left) {
         note_failed_change("it gave its epoch up, and has not heard " + pending_->target +
                            " take over; `tanist status` on this machine names the way on");
         return finish(
-            Error{Errc::unknown_outcome, pending_->target +
-                                             " was told to take over and has not said that it did; "
-                                             "this node gave its epoch up; see: tanist status " +
-                                             site_.layout.argument()});
+            Error{Errc::unknown_outcome,
+                  pending_->target + " was told to take over and has not said that it did" +
+                      ask_for_problems() + "; this node gave its epoch up; see: tanist status " +
+                      site_.layout.argument()});
     }
     if (awaits_gate_) {
         return finish(Error{Errc::unknown_outcome,
@@ -303,6 +317,7 @@ void Handover::give_up() {
     for (const auto& [node, reason] : view.refusals) {
         why += "; " + elections_.host()->list().name_of(node) + ": " + failover::to_string(reason);
     }
+    why += ask_for_problems();
     // A leader goes on sending its barrier and its policy, and its successor may inherit that
     // policy. A manual leader stops: see finish().
     const bool may_go_on =

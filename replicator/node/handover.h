@@ -92,6 +92,7 @@ class Handover {
     bool is_done() const;
     void await_successor();
     void give_up();
+    std::string ask_for_problems();
     void note_failed_change(std::string problem);
     void show_failed_change();
     void opened();

@@ -46,3 +46,15 @@ def a_switchover_does_not_begin_if_its_successor_is_known_not_to_vote(lab):
     two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 open:*/b/*/ballot', 'fails')
     eventually(lambda: 'b cannot take over: it does not vote' in str(lab.tanist('switchover', A, '--dry-run')))
     os.remove('fails'), lab.must('switchover', A)
+
+
+@case
+def a_promotion_without_votes_names_the_problem_of_a_voter(lab):
+    two_nodes(lab, CALL_FAILS='fails'), lab.must('fence', A), os.symlink('0 open:*/a/*/ballot', 'fails')
+    assert 'says: it does not vote' in str(lab.tanist('promote', B)['error'])
+
+
+@case
+def a_switchover_that_times_out_names_the_problem_of_its_successor(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/node.new-*', 'fails')
+    assert 'b says: it was elected, but cannot sync' in lab.tanist('switchover', A)['error']['message']
