@@ -264,7 +264,9 @@ void Handover::maintain() {
         elected(greeted.epoch, greeted.leader);
     }
     if (std::exchange(awaits_gate_, false))
-        role_.role() == Role::primary ? opened() : finish(refused("another node was elected"));
+        role_.role() == Role::primary
+            ? opened()
+            : finish(refused("it was elected, but was fenced or superseded before it took writes"));
     watch_lease();
     show_failed_change();
     await_successor();
@@ -418,7 +420,7 @@ void Handover::cannot_lead(const Error& why) {
     const bool may_open = elections_.manual() && !role_.replica();
     finish(may_open ? Error{Errc::unknown_outcome,
                             problem + "; it may be the primary after its next start"}
-                    : why);
+                    : Error{why.code, problem});
     elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
 }
 
@@ -474,8 +476,15 @@ void Handover::on(failover::action::Follow& order) {
 
 void Handover::elected(Epoch epoch, const NodeKey& leader) {
     if (!pending_ || !changes_primary(pending_->asked.kind) || epoch <= pending_->before) return;
-    if (leader != pending_->node) return finish(refused("another node was elected"));
-    if (!pending_->left) return finish(ok_status());
+    const bool is_chosen = leader == pending_->node;
+    if (!pending_->left)
+        return finish(is_chosen ? ok_status() : refused("another node was elected"));
+    if (!is_chosen) {
+        return finish(
+            Error{Errc::unknown_outcome,
+                  "this node gave its epoch up, and another node was elected instead of " +
+                      pending_->target + "; see: tanist status " + site_.layout.argument()});
+    }
     if (pending_->polls_at.ns == 0)
         pending_->polls_at = boot_now() + (elections_.manual() ? Nanos(0) : kSuccessorPoll);
 }

@@ -58,3 +58,17 @@ def a_promotion_without_votes_names_the_problem_of_a_voter(lab):
 def a_switchover_that_times_out_names_the_problem_of_its_successor(lab):
     two_nodes(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/node.new-*', 'fails')
     assert 'b says: it was elected, but cannot sync' in lab.tanist('switchover', A)['error']['message']
+
+
+@case
+def a_switchover_that_moves_the_role_elsewhere_is_no_refusal(lab):
+    three_voters(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/node.new-*', 'fails')
+    assert lab.tanist('switchover', 'a', '--to', 'b')['error']['code'] != 'refused'
+
+
+@case
+def a_fence_or_promotion_that_fails_halfway_says_what_it_has_changed(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), os.symlink('/node.new-*', 'fails')
+    assert 'stops only writes through the extension' in str(lab.tanist('fence', A))
+    os.remove('fails'), lab.must('fence', A), os.symlink('/b/*/node.new-*', 'fails')
+    assert 'it was elected, but' in str(lab.tanist('promote', B))

@@ -241,7 +241,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     if (Status written = role_.write(next); !written) {
         unwritten_fence_ = next.epoch;
         site_.control.set_problem(kFenceIsUnwritten);
-        return written.error();
+        return Error{written.error().code, written.error().message + "; " + kFenceIsUnwritten};
     }
     forget_unwritten_fence();
     Fenced done = mark_fenced(kRoleChangePatience);
