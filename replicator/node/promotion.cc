@@ -311,6 +311,9 @@ PromotionPlan Handover::plan_promotion() {
     }
     const bool leads = host->manual() ? role_.replica() == nullptr : may_write(host->view());
     if (leads) plan.impossible = site_.layout.db + " is the primary already";
+    if (leads && change_.is_fenced_by_operator())
+        plan.impossible +=
+            ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();
     if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }

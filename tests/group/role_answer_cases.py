@@ -72,3 +72,9 @@ def a_fence_or_promotion_that_fails_halfway_says_what_it_has_changed(lab):
     assert 'stops only writes through the extension' in str(lab.tanist('fence', A))
     os.remove('fails'), lab.must('fence', A), os.symlink('/b/*/node.new-*', 'fails')
     assert 'it was elected, but' in str(lab.tanist('promote', B))
+
+
+@case
+def the_promotion_of_a_fenced_primary_names_unfence(lab):
+    two_nodes(lab), lab.must('fence', A)
+    assert 'tanist unfence' in str(lab.tanist('promote', A)['error'])
