@@ -27,6 +27,8 @@ namespace {
 
 constexpr Nanos kPollSoon = 20ms;    // while watching an application, or waiting for answers
 constexpr Nanos kPollEvery = 500ms;  // otherwise
+constexpr const char* kDaemonStops =
+    "the daemon is stopping, and may first wait for its replicas; see its log";
 
 // A dry run waits a second for a silent member, and an election waits for the same thread. So equal
 // dry runs of one round share one answer, and follow the other orders.
@@ -90,6 +92,7 @@ Status Node::open() {
     auto key = TANIST_TRY(load_or_create_identity(layout_.identity()));
     control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
     control_->primary_heard_ns.store(0);  // this node may have been removed while it was down
+    if (control_.notice() == kDaemonStops) control_.set_notice("");
     control_.show_use();
     TANIST_TRY(open_log_key());
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that
@@ -276,6 +279,7 @@ Refuse Node::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
 // -- the end
 
 void Node::hand_over(Nanos patience) {
+    if (role() == Role::primary && control_.notice().empty()) control_.set_notice(kDaemonStops);
     const bool is_asked_to = options_.settings.failover.hand_over_on_stop != false &&
                              !endpoints().empty() && !options_.stands_in;
     if (!(epoch_guard_.votes() || is_asked_to) || role() != Role::primary) return;
@@ -283,8 +287,12 @@ void Node::hand_over(Nanos patience) {
         const auto given = std::make_shared<std::promise<bool>>();
         std::future<bool> again = given->get_future();
         orders_.put(node_order::Leave{[given](bool soon) { given->set_value(soon); }, give_up});
-        if (again.wait_for(give_up - boot_now()) != std::future_status::ready || !again.get())
-            return;
+        if (again.wait_for(give_up - boot_now()) != std::future_status::ready) {
+            return note(NoteLevel::warning,
+                        "the handover has not ended in time, so its outcome is not known; run "
+                        "tanist status on each member");
+        }
+        if (!again.get()) return;
         pause_for(kPollEvery);
     }
     note(NoteLevel::warning, "no replica took over", {{"reason", "none was ready in time"}});

@@ -78,3 +78,13 @@ def a_fence_or_promotion_that_fails_halfway_says_what_it_has_changed(lab):
 def the_promotion_of_a_fenced_primary_names_unfence(lab):
     two_nodes(lab), lab.must('fence', A)
     assert 'tanist unfence' in str(lab.tanist('promote', A)['error'])
+
+
+@case
+def a_stop_says_that_it_waits_and_that_its_handover_has_not_ended(lab):
+    two_nodes(lab), lab.stop('a'), open(A + '-tanist/tanist.toml', 'a').write('hand_over_on_stop = true')
+    with lab.failing_disk(SYNCS_HANG='slow'):
+        start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 2)
+    with slow_sync('/a/*/audit.log', lab.nodes['a'].terminate):
+        eventually(lambda: 'the handover has not ended' in open('a.log').read())
+        assert 'is stopping' in lab.must('status', A)['notice']
