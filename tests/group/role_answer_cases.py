@@ -88,3 +88,10 @@ def a_stop_says_that_it_waits_and_that_its_handover_has_not_ended(lab):
     with slow_sync('/a/*/audit.log', lab.nodes['a'].terminate):
         eventually(lambda: 'the handover has not ended' in open('a.log').read())
         assert 'is stopping' in lab.must('status', A)['notice']
+
+
+@case
+def a_disk_whose_room_is_unknown_prevents_no_change_of_role(lab):
+    two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 room:*', 'fails')
+    lab.must('switchover', A), insert(lab.connect(B), 2), shows(A, 1, 2)
+    assert os.path.lexists('fails.seen')

@@ -12,12 +12,13 @@
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
-//   with 0 each one does. The names are open (EMFILE), read, stat, fsync (EIO), statx (ENOMEM).
-//   A new N counts anew.
+//   with 0 each one does. The names are open (EMFILE), read, stat, fsync (EIO), statx (ENOMEM),
+//   and room for statvfs (ENOSYS). A new N counts anew.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <array>
@@ -139,6 +140,11 @@ extern "C" int openat(int directory, const char* name, int flags, ...) {
 extern "C" int stat(const char* path, struct stat* out) noexcept {
     if (is_chosen(std::string("stat:") + path)) return fail();
     return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
+}
+
+extern "C" int statvfs(const char* path, struct statvfs* out) noexcept {
+    if (is_chosen(std::string("room:") + path)) return fail(ENOSYS);
+    return real(statvfs, "statvfs")(path, out);
 }
 
 extern "C" int statx(int directory, const char* path, int flags, unsigned mask,

@@ -16,7 +16,9 @@ constexpr const char* kCannotOpen = "it is the primary, and takes no writes yet:
 }  // namespace
 
 Status check_room_for_role(const Layout& layout) {
-    if (TANIST_TRY(free_bytes(layout.directory)) >= kRoomForRole) return ok_status();
+    // If the room is unknown, the writes decide. Otherwise this node could never change its role.
+    const Result<uint64_t> room = free_bytes(layout.directory);
+    if (!room || *room >= kRoomForRole) return ok_status();
     return Error{Errc::no_space, "the disk of " + layout.directory + " is full"};
 }
 
