@@ -14,7 +14,7 @@ def is_removed(lab, target):
 def is_not_promoted(lab, *options):
     assert 'not_told' not in lab.must('members', 'remove', A, 'b')
     lab.kill('b'), lab.serve('b', '--db', B, *options)
-    assert 'was removed' in lab.tanist('promote', B, '--yes')['error'] and not lab.must('status', B).get('way_on')
+    assert 'was removed' in lab.tanist('promote', B, '--yes')['error']['message'] and not lab.must('status', B).get('way_on')
 
 
 @case
@@ -72,7 +72,7 @@ def a_primary_with_a_restored_member_list_ends_a_removal(lab):
 
 
 def needs_force(lab, target):
-    assert 'may have been removed' in lab.tanist('promote', target, '--yes')['error']
+    assert 'may have been removed' in lab.tanist('promote', target, '--yes')['error']['message']
     assert '--force' in eventually(lambda: lab.must('status', target).get('way_on'))['command']
 
 

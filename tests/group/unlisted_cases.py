@@ -43,7 +43,7 @@ def a_former_primary_with_a_key_and_no_address_rejoins_by_its_status(lab):
 @case
 def a_primary_without_an_address_is_replaced_only_after_its_fence(lab):
     set_up(lab), insert(lab.waiting(A, 'applied:1'), 2)
-    assert 'the primary lives' in lab.tanist('promote', B, '--yes')['error']
+    assert 'the primary lives' in lab.tanist('promote', B, '--yes')['error']['message']
     lab.must('fence', A), lab.must('promote', B, '--yes')
 
 
@@ -63,7 +63,7 @@ def a_replica_is_not_promoted_while_another_hears_the_primary(lab):
     set_up(lab), add_third(lab), lab.stop('c')
     lab.endpoint = lambda node: 'ipc://' + lab.folder + '/elsewhere'
     lab.serve('c', '--db', C), lab.must('members', 'move', C, 'c', lab.endpoint('c'))
-    assert 'the primary lives' in lab.tanist('promote', C, '--yes')['error']
+    assert 'the primary lives' in lab.tanist('promote', C, '--yes')['error']['message']
 
 
 def end(engine):

@@ -95,7 +95,7 @@ def removed_members_promote_nobody_without_force(lab):
     create('a/x.db'), lab.cluster('abcde', ack='durable:majority'), lab.kill(*'cde'), remove(lab, 'a', 'de')
     assert not commit_in(lab, 'a', '1min')
     lab.kill('a', 'b'), lab.set('c', ack='durable:majority'), [lab.start(node) for node in 'cde']
-    assert 'too few' in lab.tanist('promote', 'c', '--yes')['error']
+    assert 'too few' in lab.tanist('promote', 'c', '--yes')['error']['message']
 
 
 @case
