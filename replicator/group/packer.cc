@@ -26,7 +26,6 @@ constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
-constexpr size_t kUnmarkedAtOnce = 200;
 constexpr size_t kClosedFilesHeld = 200;
 
 }  // namespace
@@ -566,32 +565,6 @@ Status Packer::close_gate(Nanos patience) {
     scan_due_ = {};
     wake_.signal();
     return ok_status();
-}
-
-Status Packer::mark_all() {
-    scan_due_ = {};
-    Status outcome = ok_status();
-    std::vector<std::string> names;
-    for (const std::string& directory : watch_.patterns().directories()) {
-        if (const Status listed = watch_.list(directory, "", names); !listed) outcome = listed;
-    }
-    if (gate_ != Gate::closed) ledger_.set_problem(".wals", ok_status());
-    if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
-    if (!draining_) spare_removed_wals(names);
-    for (const std::string& name : names) {
-        // The close of a second view would drop the locks of the first.
-        const auto work = work_.find(name);
-        FileView own(api_, layout_.path_of(name));
-        if (work == work_.end() || !work->second.job) {
-            FileView& view = work == work_.end() ? own : work->second.view;
-            if (const Status set = set_mark(name, view, !is_writable()); !set) outcome = set;
-        } else if (!ledger_.get(name).marked) {
-            outcome = Error{Errc::busy, name + " is still being read"};
-        }
-    }
-    std::vector<DirectoryWatch::Change> own;
-    if (is_writable()) watch_.take(own);  // the scan finds the changes of others
-    return outcome;
 }
 
 }  // namespace tanist
