@@ -17,9 +17,7 @@ namespace {
 constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
-// Each round costs both nodes a commit, and the replica a sync. If processors are scarce, short
-// rounds make a backlog grow. So commits get more time if nothing else waits for the round's end.
-constexpr Nanos kCommitsAloneLongest = 40ms;
+constexpr Nanos kExtendsUntil = 40ms;    // after a round's start
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kOverdueAfter = 200ms;
 constexpr Nanos kAfterPackFailure = 200ms;
@@ -343,17 +341,28 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
 // Hundreds of writers leave the packer little of its time. If only time bounded their queue, each
 // sync of the pack would answer few of them. Too many answers at once would overwrite each other.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
-    const bool is_alone = queue == Queue::commits && files.size() == round_files_ &&
-                          backlog_.empty() && untidy_.empty() && !commits_wait();
-    const Instant end = boot_now() + (is_alone ? kCommitsAloneLongest : kQueueLongest);
+    const bool has_only_commits = queue == Queue::commits && files.size() == round_files_;
+    Instant end = boot_now() + kQueueLongest;
     int64_t owed =
         queue == Queue::awaited ? std::min<size_t>(files.size(), ControlGroup::kAnswers) / 2 : 0;
     for (const auto& [since, name] : files) {
         if (queue == Queue::bulk && !long_steps_.batch_has_room(boot_now())) break;
         TANIST_TRY(advance_or_retry(*name));
-        if (--owed <= 0 && boot_now() > end) break;
+        if (--owed > 0 || boot_now() <= end) continue;
+        if (!has_only_commits || !may_extend_round()) break;
+        end = boot_now() + kQueueLongest;
     }
     return ok_status();
+}
+
+// Each round costs both nodes a commit, and the replica a sync. If processors are scarce, short
+// rounds make a backlog of commits grow. So a round goes on if nothing waits for its end.
+bool Packer::may_extend_round() const {
+    std::vector<Readable> request{{requests_.fd()}};
+    wait_readable(request, 0ns);
+    const bool is_awaited = request[0].is || !tickets_.empty() || commits_wait();
+    const bool has_other_work = !backlog_.empty() || !untidy_.empty();
+    return !is_awaited && !has_other_work && boot_now() - round_at_ < kExtendsUntil;
 }
 
 // Every second step is for a file whose commit waits.
