@@ -278,12 +278,18 @@ Status Elections::check_ballot() {
     return outcome;
 }
 
-// The role's own problems go first, because the role may not show them again.
+// The role may not show its own problem again, so that one returns afterwards. Writers act on a
+// problem of the capture, so that one stays.
 void Elections::show_voting(const Status& outcome) {
-    const bool is_shown = site_.control->problem_topic == Topic::vote;
-    if (outcome && is_shown) site_.control.set_problem("");
-    if (outcome || (!is_shown && !site_.control.problem().empty())) return;
-    site_.control.set_problem("it does not vote: " + outcome.error().message, Topic::vote);
+    Control& control = site_.control;
+    const Topic shown = control->problem_topic;
+    if (outcome && shown == Topic::vote) control.set_problem(hidden_problem_, hidden_topic_);
+    if (outcome || shown == Topic::capture) return;
+    if (shown != Topic::vote) {
+        hidden_problem_ = control.problem();
+        hidden_topic_ = shown;
+    }
+    control.set_problem("it does not vote: " + outcome.error().message, Topic::vote);
 }
 
 void Elections::take(failover::event::Received& vote) {
