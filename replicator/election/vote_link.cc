@@ -9,9 +9,8 @@ namespace tanist {
 namespace {
 
 // A connection without an answer for this time is opened anew. If a connection is not established,
-// each attempt gets twice the time: connecting takes about five round trips, whatever their length.
+// each attempt gets twice the time.
 constexpr Nanos kSilentAfter = 1s;
-constexpr Nanos kSilentAtMost = 4s;
 // While a voter has two keys and it is unknown which one it uses, an attempt gets only this
 // fraction of the time.
 constexpr int kPartForEachKey = 4;
@@ -152,7 +151,7 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
         peer.held = now;
     }
     // A shorter attempt would end before a distant voter can answer.
-    const Nanos for_each_key = is_far_ ? kSilentAtMost : peer.patience / kPartForEachKey;
+    const Nanos for_each_key = is_far_ ? kFirstAnswerPatience : peer.patience / kPartForEachKey;
     const Nanos patience = unsure ? for_each_key : peer.patience;
     const bool silent = peer.asked.ns != 0 && now - peer.asked >= patience;
     return silent || (peer.held.ns != 0 && now - peer.held >= patience);
@@ -164,7 +163,7 @@ void VoteLink::maintain(Instant now) {
     if (key_polls_.allows(now)) peer_auth_.reload();
     for (auto& [node, peer] : peers_) {
         if (is_dead(peer, now)) {
-            peer.patience = std::min(2 * peer.patience, kSilentAtMost);
+            peer.patience = std::min(2 * peer.patience, kFirstAnswerPatience);
             reopen(peer, now);
         }
         const Nanos every = peer.has < list_id_ ? kHandEvery : kAskEvery;

@@ -6,9 +6,6 @@
 
 namespace tanist {
 
-// The first answer needs six round trips. Members replicate at up to about 550 ms each.
-constexpr Nanos kFirstAnswerPatience = std::chrono::seconds(4);
-
 class Call {
   public:
     // With `self`: over CURVE, and only the holder of `key` can answer.

@@ -16,10 +16,6 @@ namespace {
 // A promise lasts seconds. A larger number is not a valid answer.
 constexpr double kWithholdsSecondsMax = 86'400;
 
-// The first byte may take this many times as long as the connection. It needs twice as long.
-constexpr int kGreetingAfterConnects = 4;
-// An answer may take this many times as long as the first byte.
-constexpr int kAnswerAfterGreetings = 8;
 // A dying process drops connections shortly before its port refuses them: probe again. A
 // ConnectionLimiter that bars this node drops them for minutes: stop soon.
 constexpr std::array<Nanos, 3> kProbesAgainAfter = {10ms, 40ms, 160ms};
@@ -35,7 +31,7 @@ struct Question {
     Instant give_up{0};
     size_t probes_again = 0;
     Instant probes_at = kNever;  // time of the next probe
-    Nanos connected_after{0};    // zero: not yet
+    Nanos round_trip{0};  // at most: the delay of the connection, then that of the first byte
 };
 
 // All open questions.
@@ -80,7 +76,7 @@ class Poll {
     Instant end_of(const Question& question) const {
         if (!question.probe.is_accepted()) return question.give_up;
         return std::max({question.give_up, began_ + kPollPatience,
-                         began_ + kGreetingAfterConnects * question.connected_after});
+                         began_ + first_answer_within(question.round_trip)});
     }
 
     void take(const Incoming& incoming) {
@@ -109,17 +105,14 @@ class Poll {
             }
             const bool hoped = question.probe.fd() >= 0;
             const auto seen = question.probe.poll();
-            if (question.probe.is_accepted() && question.connected_after == 0s)
-                question.connected_after = now - began_;
+            if ((question.probe.is_accepted() && question.round_trip == 0s) ||
+                (hoped && seen == EndpointProbe::Seen::greeted))
+                question.round_trip = now - began_;
             question.answer->runs |= seen == EndpointProbe::Seen::greeted;
             const bool again = question.probes_again < kProbesAgainAfter.size();
             const bool due = question.probes_at != kNever;
             if (seen == EndpointProbe::Seen::dropped && again && !due)
                 question.probes_at = now + kProbesAgainAfter[question.probes_again++];
-            if (hoped && seen == EndpointProbe::Seen::greeted) {
-                question.give_up =
-                    std::max(question.give_up, began_ + kAnswerAfterGreetings * (now - began_));
-            }
             // libzmq does not report that it gets no descriptor for a connection.
             if (ends(question) && !room) question.answer->asked = room;
             return seen == EndpointProbe::Seen::refused || ends(question);

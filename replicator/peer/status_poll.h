@@ -82,10 +82,8 @@ bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> an
 constexpr Nanos kPollPatience = std::chrono::seconds(1);
 
 // Returns the answers in the order of `members`; uses the keys of this node. A node that refuses
-// the connection is given up at once. A node that sends nothing is given up after `patience`. If
-// the first byte arrives, its delay gives the round-trip time, and the node may take 8 times that
-// delay to answer. An answer needs about six round trips. A node that accepts the connection gets
-// kPollPatience at least, and more if the connection was slow.
+// the connection is given up at once. A node that sends nothing is given up after `patience`. A
+// node that accepts the connection gets first_answer_within(), and kPollPatience at least.
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,
                                       const std::vector<Member>& members, Nanos patience);
 // Error: a member is silent only because this node could not ask it.

@@ -7,8 +7,7 @@
 namespace tanist {
 namespace {
 
-// One list leaves each second. The first answer of a distant witness needs six round trips.
-constexpr int kListsUnansweredMax = 4;
+constexpr int kListsUnansweredMax = kFirstAnswerPatience / 1s;  // one list leaves each second
 
 }  // namespace
 

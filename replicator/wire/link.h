@@ -22,6 +22,11 @@ namespace tanist {
 // reused.
 using LinkId = uint64_t;
 
+// The first answer on a new connection needs six round trips. Two more allow for jitter.
+constexpr Nanos first_answer_within(Nanos round_trip) { return 8 * round_trip; }
+// For a node at an unknown distance.
+constexpr Nanos kFirstAnswerPatience = first_answer_within(500ms);
+
 // Received bytes in the buffer that ZeroMQ filled. Copies share the buffer. The bytes never change
 // and live as long as any copy.
 class Frame {
