@@ -216,17 +216,17 @@ Result<Identity> identity_of(const std::string& as) {
     return Identity::load(path_exists(of_operator) ? of_operator : Layout(as).identity());
 }
 
-Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nanos patience) {
+Result<StatusText> ask_status(const NodeAddress& node, const Identity* self) {
     if (self == nullptr) TANIST_TRY(check_endpoint(node.endpoint));
     Call call = TANIST_TRY(Call::open(node.endpoint, self, node.key));
     call.ask(StatusAsk{});
     return call.answer<StatusText>(
-        patience, self == nullptr
-                      ? "nobody answers on " + node.endpoint +
-                            "; is tanistd running there, and is this its --listen endpoint?"
-                      : "no node with that key answers us on " + node.endpoint +
-                            "; is tanistd running there? Only members are answered, unless its "
-                            "status_open is true: --as DATABASE asks as a member");
+        kFirstAnswerPatience,
+        self == nullptr ? "nobody answers on " + node.endpoint +
+                              "; is tanistd running there, and is this its --listen endpoint?"
+                        : "no node with that key answers us on " + node.endpoint +
+                              "; is tanistd running there? Only members are answered, unless its "
+                              "status_open is true: --as DATABASE asks as a member");
 }
 
 Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole) {

@@ -39,6 +39,6 @@ Status expand_member_name(const Options& options, std::string& name);
 Status start_engine(const std::string& db);
 
 // `self`: as in Call::open(). unreachable: no answer in time.
-Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nanos patience);
+Result<StatusText> ask_status(const NodeAddress& node, const Identity* self);
 
 }  // namespace tanist

@@ -66,8 +66,8 @@ class Poll {
         if (probe.poll() == EndpointProbe::Seen::refused) return;
         auto to = peer_auth.connect(answer.endpoint, key);
         if (!to && lacks_descriptors(to.error())) answer.asked = to.error();
-        if (!to) return;
-        if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
+        if (!to) answer.obstacle = to.error().message;
+        if (!to || !send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
         asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
     }
 
@@ -84,10 +84,12 @@ class Poll {
             return question.link == incoming.from;
         });
         auto envelope = decode_envelope(incoming.envelope);
-        if (at == asked_.end() || !envelope || envelope->type != MessageType::status) return;
-        if (auto body = decode_body(*envelope, incoming.body.bytes())) {
-            read_status(std::get<StatusText>(*body).json, envelope->epoch, *at->answer);
-        }
+        if (at == asked_.end() || !envelope) return;
+        const Result<Body> body = decode_body(*envelope, incoming.body.bytes());
+        if (body && envelope->type == MessageType::refuse)
+            at->answer->obstacle = at->answer->endpoint + ": " + std::get<Refuse>(*body).text;
+        if (envelope->type != MessageType::status) return;
+        if (body) read_status(std::get<StatusText>(*body).json, envelope->epoch, *at->answer);
         std::erase_if(asked_,
                       [answer = at->answer](const Question& one) { return one.answer == answer; });
     }

@@ -19,6 +19,7 @@ struct PolledStatus {
     bool reached = false;
     Status asked = ok_status();  // an error of this node kept it from asking
     bool runs = false;           // a process has greeted, even if it did not admit this node
+    std::string obstacle;        // why it was not reached; "": it was silent
     std::string cluster, group;  // hex, as in the status
     std::string role;
     Epoch epoch;

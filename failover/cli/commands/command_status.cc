@@ -7,7 +7,6 @@
 #include "failover/cli/way_on.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
-#include "replicator/peer/call.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -297,11 +296,10 @@ std::string render_line(const Json& status) {
 
 // With an address, asks with the identity of `as`, or with a new key that no node knows.
 Result<StatusText> ask_target(const Options& options) {
-    if (!is_node_address(options.target))
-        return ask_status({{}, options.target, {}}, nullptr, kFirstAnswerPatience);
+    if (!is_node_address(options.target)) return ask_status({{}, options.target, {}}, nullptr);
     const NodeAddress address = TANIST_TRY(parse_node_address(options.target));
     const Result<Identity> self = options.as.empty() ? Identity::create() : identity_of(options.as);
-    return self ? ask_status(address, &*self, kFirstAnswerPatience) : self.error();
+    return self ? ask_status(address, &*self) : self.error();
 }
 
 Result<Json> status_of(const Options& options) {

@@ -2,7 +2,6 @@
 
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/groups.h"
-#include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
 #include "replicator/archive/lineage.h"
 #include "replicator/archive/plan.h"
@@ -15,11 +14,10 @@
 #include "replicator/peer/status_poll.h"
 #include "replicator/status/advice.h"
 #include "replicator/status/status.h"
+#include "replicator/wire/address/resolver.h"
 
 namespace tanist {
 namespace {
-
-constexpr auto kReplicaPatience = 1s;
 
 // The last change in the log of a primary whose engine does not run. Nothing ships it, so every
 // copy must have it already. Zero: an engine runs, or the log has none.
@@ -243,17 +241,13 @@ std::vector<Member> replicas_of(const Layout& layout, const Json& status, Findin
     return replicas;
 }
 
-// A poll allows for the member's distance and for both of its keys. Only a call says why it failed.
-Result<PolledStatus> ask_member(const Layout& layout, const Member& member) {
-    PolledStatus said = poll_status(layout, Settings{}, {member}, kPollPatience)[0];
-    if (said.reached) return said;
-    const Result<Identity> self = Identity::load(layout.identity());
-    if (!self && !member.plain) return self.error();
-    const NodeAddress address{member.server_key(), member.endpoint, {}};
-    const StatusText answer =
-        TANIST_TRY(ask_status(address, member.plain ? nullptr : &*self, kReplicaPatience));
-    read_status(answer.json, Epoch{}, said);
-    return said;
+std::string why_unreached(const PolledStatus& said) {
+    if (!said.asked) return said.asked.error().message;
+    if (!said.obstacle.empty()) return said.obstacle;
+    if (std::string why = resolve(said.endpoint).failure; !why.empty()) return why;
+    return "nobody answers on " + said.endpoint +
+           (said.runs ? "; a program runs there, but it hangs or has other keys"
+                      : "; is tanistd running there, and is this its --listen endpoint?");
 }
 
 void find_alarm(const Layout& layout, const std::string& alarm, Findings& findings) {
@@ -281,21 +275,21 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             "tanistd --db replica.db --listen tcp://127.0.0.1:7401, then: tanist members add " +
                 layout.argument() + " tcp://127.0.0.1:7401");
     }
-    for (const Member& replica : replicas) {
-        const std::string& endpoint = replica.endpoint;
-        const Result<PolledStatus> answer = ask_member(layout, replica);
-        if (const std::string why = why_refused_by(status, endpoint); answer && !why.empty()) {
+    for (const PolledStatus& said : poll_status(layout, Settings{}, replicas, kPollPatience)) {
+        const std::string& endpoint = said.endpoint;
+        if (const std::string why = why_refused_by(status, endpoint);
+            said.reached && !why.empty()) {
             findings.fails("replicas", endpoint + " refuses this primary: " + why,
                            "see the status there, and docs/errors.md");
-        } else if (answer && answer->role == "replica" && answer->log_end < last.position) {
+        } else if (said.role == "replica" && said.log_end < last.position) {
             findings.fails("replicas",
-                           endpoint + " lacks the commits after " + to_string(answer->log_end),
+                           endpoint + " lacks the commits after " + to_string(said.log_end),
                            engine_command(layout));
-        } else if (answer) {
+        } else if (said.reached) {
             findings.passes("replicas", endpoint + " answers");
         } else {
             findings.fails(
-                "replicas", answer.error().message,
+                "replicas", why_unreached(said),
                 "start it, or: tanist members remove " + layout.argument() + " " + endpoint);
         }
     }
