@@ -11,9 +11,6 @@ namespace {
 // A connection without an answer for this time is opened anew. If a connection is not established,
 // each attempt gets twice the time.
 constexpr Nanos kSilentAfter = 1s;
-// While a voter has two keys and it is unknown which one it uses, an attempt gets only this
-// fraction of the time.
-constexpr int kPartForEachKey = 4;
 // A link that takes no messages is opened anew, but at most once in this time.
 constexpr Nanos kReopenEvery = 100ms;
 constexpr Nanos kHandEvery = 500ms;
@@ -62,20 +59,9 @@ void VoteLink::reopen(Peer& peer, Instant now) {
     peer.opened = now;
     peer.asked = peer.held = Instant{0};
     peer.used = false;
-    NodeKey key = peer.address.server_key();
-    if (const Member* node = rotating(peer)) {
-        if (peer.attempts++ % 2 != 0) key = key == node->key ? node->old_key : node->key;
-        if (node->holds(peer.speaks_as)) key = peer.speaks_as;
-    }
-    auto link = peer_auth_.connect(peer.address.endpoint, key);
+    peer_auth_.reload();  // a new key of the voter may be the reason
+    auto link = peer_auth_.connect(peer.address);
     if (link) peer.link = *link;
-}
-
-// Returns the voter's entry in the member list if its key is in a rotation, else null.
-const Member* VoteLink::rotating(const Peer& peer) const {
-    if (peer.address.plain) return nullptr;
-    const Member* node = peer_auth_.list().node_of(peer.address.key);
-    return node == nullptr || node->old_key.is_zero() ? nullptr : node;
 }
 
 // A message that cannot be sent is lost, as on any network.
@@ -105,16 +91,9 @@ void VoteLink::send(const NodeKey& to, const failover::Message& message, Instant
 
 void VoteLink::heard(const NodeKey& from, Instant now) {
     auto peer = peers_.find(from);
-    if (peer == peers_.end()) {
-        // The sender may not know yet that the list of voters has its other key.
-        const Member* node = peer_auth_.list().node_of(from);
-        auto other = node == nullptr ? peers_.end() : peers_.find(node->key);
-        if (other != peers_.end()) other->second.speaks_as = from;
-        return;
-    }
+    if (peer == peers_.end()) return;
     peer->second.heard = now;
     peer->second.asked = Instant{0};
-    peer->second.speaks_as = from;
 }
 
 Instant VoteLink::heard_at(const NodeKey& voter) const {
@@ -142,7 +121,6 @@ bool VoteLink::is_outranked(Instant since) const {
 }
 
 bool VoteLink::is_dead(Peer& peer, Instant now) const {
-    const bool unsure = rotating(peer) != nullptr && peer.speaks_as.is_zero();
     if (!peer_auth_.link().holds(peer.link)) {
         if (peer.used) peer.patience = kSilentAfter;
         // The messages that have waited for the connection leave only now.
@@ -150,11 +128,8 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
     } else if (peer.held.ns == 0) {
         peer.held = now;
     }
-    // A shorter attempt would end before a distant voter can answer.
-    const Nanos for_each_key = is_far_ ? kFirstAnswerPatience : peer.patience / kPartForEachKey;
-    const Nanos patience = unsure ? for_each_key : peer.patience;
-    const bool silent = peer.asked.ns != 0 && now - peer.asked >= patience;
-    return silent || (peer.held.ns != 0 && now - peer.held >= patience);
+    const bool silent = peer.asked.ns != 0 && now - peer.asked >= peer.patience;
+    return silent || (peer.held.ns != 0 && now - peer.held >= peer.patience);
 }
 
 void VoteLink::maintain(Instant now) {

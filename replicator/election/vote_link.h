@@ -27,9 +27,7 @@ inline uint64_t tag_of(const NodeKey& voter) { return hash64(voter.bytes); }
 
 class VoteLink {
   public:
-    VoteLink(Layout layout, const Settings& settings)
-        : peer_auth_(std::move(layout), settings),
-          is_far_(settings.failover.profile == FailoverSettings::Profile::wan) {}
+    VoteLink(Layout layout, const Settings& settings) : peer_auth_(std::move(layout), settings) {}
     // Call this before the link's thread starts.
     Status open(const VoterList& list);
 
@@ -54,12 +52,10 @@ class VoteLink {
         LinkId link = 0;
         Instant opened{0};
         Instant heard{0};
-        Instant asked{0};  // first send since the voter was last heard; zero: none
-        Instant held{0};   // since when `link` has queued messages; zero: it has none
-        unsigned attempts = 0;
+        Instant asked{0};   // first send since the voter was last heard; zero: none
+        Instant held{0};    // since when `link` has queued messages; zero: it has none
         Nanos patience{0};  // how long `link` may take to connect or to be answered
         bool used = false;  // something was sent or queued on `link`
-        NodeKey speaks_as;  // the key of the voter's last message; its endpoint uses the same
         Position synced;    // of its log, when it last answered; zero: unknown
         failover::ConfigId has;
         bool sent_list = false;  // `has` is its answer
@@ -68,7 +64,6 @@ class VoteLink {
     bool may_lead(const Peer& peer) const;
     void reopen(Peer& peer, Instant now);
     bool is_dead(Peer& peer, Instant now) const;
-    const Member* rotating(const Peer& peer) const;
     bool put(Peer& peer, Body body, Instant now);
     void receive_all(Instant now);
     Status write_voter_logs() const;
@@ -76,7 +71,6 @@ class VoteLink {
     bool data_lacks_list(Instant now) const;
 
     PeerAuth peer_auth_;
-    bool is_far_;
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;

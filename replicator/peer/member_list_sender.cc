@@ -16,15 +16,6 @@ void log_failure(const char* what, const Status& outcome) {
 
 }  // namespace
 
-NodeKey MemberListSender::key_for(const NodeKey& member_key, unsigned attempt) const {
-    const Member* node = peer_auth_.list().node_of(member_key);
-    if (node == nullptr) return member_key;
-    if (node->old_key.is_zero()) return node->key;
-    const Result<failover::Config> voters = config_of(peer_auth_.list());
-    const bool has_switched = all_keep_list() || (voters && voters->votes(node->key));
-    return has_switched == (attempt % 2 == 0) ? node->key : node->old_key;
-}
-
 bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key) const {
     const Member* node = peer_auth_.list().node_of(member_key);
     return server == member_key || (node != nullptr && node->holds(server));

@@ -33,9 +33,6 @@ class MemberListSender {
     // Asks a member about itself. The host, if there is one, gets the answer.
     void ask(const MemberLink& member);
 
-    // Returns the key to connect to. During a member's rotation this alternates between its two
-    // keys. `attempt`: the connections since its last answer; 0 gives the more likely key.
-    NodeKey key_for(const NodeKey& member_key, unsigned attempt) const;
     // True if a connection that was opened to `server` still reaches that member.
     bool may_keep(const NodeKey& server, const NodeKey& member_key) const;
     void say_list(const MemberLink& member);  // also if it was sent before

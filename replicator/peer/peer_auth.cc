@@ -131,6 +131,17 @@ Result<LinkId> PeerAuth::connect(const std::string& endpoint, const NodeKey& key
     return link_->connect_secured(endpoint, *server);
 }
 
+Result<LinkId> PeerAuth::connect(const Member& member) {
+    if (member.plain) return connect(member.endpoint, NodeKey{});
+    const Member* listed = list_.node_of(member.key);
+    const Member& node = listed != nullptr ? *listed : member;
+    if (node.old_key.is_zero()) return connect(member.endpoint, member.key);
+    const std::optional<CurveKey> next = curve_key_of(node.key), old = curve_key_of(node.old_key);
+    if (!next || !old) return invalid(member.endpoint + ": the member's key is no public key");
+    return link_->connect_to_either(member.endpoint, {*next, node.key, {}},
+                                    {*old, node.old_key, {}});
+}
+
 bool PeerAuth::admits(const Incoming& incoming, const Envelope& envelope) {
     const char* why = why_denied(incoming.caller, envelope.type, policy_);
     if (incoming.caller.other_user && envelope.type == MessageType::hello &&

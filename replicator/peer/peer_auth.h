@@ -56,6 +56,8 @@ class PeerAuth {
     // Connects to the holder of `key`. Zero: connects without CURVE; refused unless the endpoint is
     // local.
     Result<LinkId> connect(const std::string& endpoint, const NodeKey& key);
+    // During its rotation a member uses either key: see Link::connect_to_either().
+    Result<LinkId> connect(const Member& member);
 
     // True if the sender may send this type of message. If not, some types are answered with
     // `refuse`, and the denial is noted, at most once in 5 s.

@@ -39,10 +39,14 @@ class Poll {
   public:
     Poll(Link& link, Instant began) : link_(link), began_(began) {}
 
-    // During a rotation the member uses either key.
     void ask(PeerAuth& peer_auth, const Member& member, Nanos patience, PolledStatus& answer) {
-        ask(peer_auth, member.server_key(), patience, answer);
-        if (!member.old_key.is_zero()) ask(peer_auth, member.old_key, patience, answer);
+        EndpointProbe probe(answer.endpoint);
+        if (probe.poll() == EndpointProbe::Seen::refused) return;
+        auto to = peer_auth.connect(member);
+        if (!to && lacks_descriptors(to.error())) answer.asked = to.error();
+        if (!to) answer.obstacle = to.error().message;
+        if (!to || !send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
+        asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
     }
 
     void run() {
@@ -61,16 +65,6 @@ class Poll {
     }
 
   private:
-    void ask(PeerAuth& peer_auth, const NodeKey& key, Nanos patience, PolledStatus& answer) {
-        EndpointProbe probe(answer.endpoint);
-        if (probe.poll() == EndpointProbe::Seen::refused) return;
-        auto to = peer_auth.connect(answer.endpoint, key);
-        if (!to && lacks_descriptors(to.error())) answer.asked = to.error();
-        if (!to) answer.obstacle = to.error().message;
-        if (!to || !send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
-        asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
-    }
-
     // A shorter patience is meant for machines that are off. A proxy may accept a connection for
     // one and then drop it, so an earlier acceptance does not count.
     Instant end_of(const Question& question) const {
@@ -90,8 +84,7 @@ class Poll {
             at->answer->obstacle = at->answer->endpoint + ": " + std::get<Refuse>(*body).text;
         if (envelope->type != MessageType::status) return;
         if (body) read_status(std::get<StatusText>(*body).json, envelope->epoch, *at->answer);
-        std::erase_if(asked_,
-                      [answer = at->answer](const Question& one) { return one.answer == answer; });
+        asked_.erase(at);
     }
 
     // Reads the probes, and removes the questions that are given up.

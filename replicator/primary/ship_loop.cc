@@ -230,9 +230,10 @@ void ShipLoop::receive_all() {
         if (!envelope) continue;
         if (witness_links_->takes(*incoming, *envelope)) continue;
         auto at = by_link_.find(incoming->from);
-        if (served_apart(at == by_link_.end() ? nullptr : at->second, *incoming, *envelope)) {
+        if (at != by_link_.end() && !incoming->caller.node.is_zero())
+            at->second->server = incoming->caller.node;
+        if (served_apart(at == by_link_.end() ? nullptr : at->second, *incoming, *envelope))
             continue;
-        }
         if (at == by_link_.end()) continue;  // of a session that is over
         Peer& peer = *at->second;
         auto body = decode_body(*envelope, incoming->body.bytes());
@@ -313,7 +314,6 @@ std::string ShipLoop::why_double(const Peer& peer) const {
 
 // False: the session has been ended.
 bool ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
-    peer.attempts = 0;
     peer.answered_as = node;
     peer.answered_at = boot_now();
     if (std::string why = why_double(peer); !why.empty()) {
@@ -428,8 +428,8 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
         pending_.emplace_back(&peer, replica_progress_event::LinkFailed{std::move(why)});
         return;
     }
-    peer.server = member_list_sender_->key_for(peer.member.server_key(), peer.attempts++);
-    auto link = peer_auth_->connect(peer.member.endpoint, peer.server);
+    peer.server = peer.member.server_key();
+    auto link = peer_auth_->connect(peer.member);
     if (!link) {
         pending_.emplace_back(&peer, replica_progress_event::LinkFailed{link.error().message});
         return;

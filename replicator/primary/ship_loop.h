@@ -94,7 +94,6 @@ class ShipLoop {
         std::optional<uint64_t> settling;  // the capture barrier a sync waits for at its end
         uint64_t session = 0;
         NodeKey answered_as;                 // in its last WELCOME
-        unsigned attempts = 0;               // connections since the last answer
         NodeKey server;                      // the key that the present connection expects
         int64_t echo_ns = 0;                 // of the last heartbeat that it has answered...
         std::optional<Nanos> round_trip;     // ...in this session

@@ -28,17 +28,15 @@ void WitnessLinks::maintain(const std::vector<Member>& witnesses, Instant now) {
 }
 
 void WitnessLinks::say(const Member& witness, Peer& peer) {
-    // During a rotation each key first gets a short attempt, which is enough for a near witness.
-    const bool is_short = !witness.old_key.is_zero() && peer.attempts <= 2;
-    if (peer.link != 0 && peer.unanswered >= (is_short ? 1 : kListsUnansweredMax)) {
+    if (peer.unanswered >= kListsUnansweredMax || peer_auth_.link().is_lost(peer.link)) {
         peer_auth_.link().close(peer.link);
         peer.link = 0;
     }
     peer.unanswered = peer.link == 0 ? 1 : peer.unanswered + 1;
     if (peer.link == 0) {
-        peer.server = member_list_sender_.key_for(witness.server_key(), peer.attempts++);
+        peer.server = witness.server_key();
         peer.session = random_u64() | 1;
-        auto opened = peer_auth_.connect(witness.endpoint, peer.server);
+        auto opened = peer_auth_.connect(witness);
         if (!opened) return;
         peer.link = *opened;
     }
@@ -55,7 +53,7 @@ bool WitnessLinks::takes(const Incoming& incoming, const Envelope& envelope) {
     auto body = decode_body(envelope, incoming.body.bytes());
     if (!body) return true;
     peer.unanswered = 0;
-    peer.attempts = 0;
+    if (!incoming.caller.node.is_zero()) peer.server = incoming.caller.node;
     const MemberLink member{peer.link, peer.session, peer.server, found->first};
     member_list_sender_.takes(member, *body);
     member_list_sender_.end_rotation(peer.server);

@@ -30,7 +30,6 @@ class WitnessLinks {
         LinkId link = 0;
         uint64_t session = 0;
         NodeKey server;  // the key that the connection expects
-        unsigned attempts = 0;
         RateLimit lists{1s};
         int unanswered = 0;  // lists on this connection, in a row
     };

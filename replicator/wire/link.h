@@ -54,7 +54,7 @@ class Frame {
 struct Caller {
     enum class Kind { local, stranger, member };
     Kind kind = Kind::local;
-    NodeKey node;    // of a member that connected to a bound endpoint
+    NodeKey node;    // of a member that connected to a bound endpoint; see connect_to_either()
     CurveKey curve;  // stranger and member
     Rights rights;
     bool other_user = false;  // local: the process belongs neither to our user nor to root
@@ -101,6 +101,10 @@ class Link {
     // that does not admit this node never answers, and this link does not ask again. Close the link
     // and connect anew after a pause.
     virtual Result<LinkId> connect_secured(const std::string& endpoint, const CurveKey& server) = 0;
+    // The same, for a server that holds one of two keys. Both are tried at once, and messages take
+    // the first connection that is established. Caller::node of an answer says which.
+    virtual Result<LinkId> connect_to_either(const std::string& endpoint, const AllowedKey& one,
+                                             const AllowedKey& other) = 0;
 
     virtual void close(LinkId link) = 0;
     // Never waits. An outgoing socket that is not connected yet queues a few messages and sends
@@ -109,6 +113,8 @@ class Link {
     virtual bool send(LinkId to, ByteView envelope, Bytes body) = 0;
     // True while messages wait for this outgoing connection to be established.
     virtual bool holds(LinkId link) const = 0;
+    // True if this outgoing connection was established, and is gone.
+    virtual bool is_lost(LinkId link) = 0;
     // Returns why this outgoing connection cannot be established, with the remedy; "": unknown.
     virtual std::string obstacle(LinkId link) const = 0;
     // Waits until a message arrives, one of `wake` is readable, or the timeout ends. Zero: only

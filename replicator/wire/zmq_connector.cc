@@ -31,6 +31,26 @@ bool dial(Connector& connector, zmq::context_t& context, const std::string& endp
 
 }  // namespace
 
+bool is_established(Connector& connector) {
+    connector.news.taken = true;
+    try {
+        return (connector.socket.get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0;
+    } catch (const zmq::error_t&) {
+        return connector.connected;  // EINTR
+    }
+}
+
+void choose_established(Connector& connector) {
+    if (!connector.rival) return;
+    if (!connector.connected && !is_established(connector)) {
+        if (!is_established(*connector.rival)) return;
+        connector.socket = std::move(connector.rival->socket);
+        connector.server = connector.rival->server;
+    }
+    connector.connected = true;
+    connector.rival.reset();
+}
+
 bool send_now(zmq::socket_t& socket, Outgoing& message) {
     bool has_body = message.body.size() != 0;
     if (!put_frame(socket, message.envelope, has_body)) return false;

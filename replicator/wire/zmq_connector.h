@@ -42,7 +42,12 @@ struct Connector {
     // high-water marks there is no other reason.
     bool connected = false;
     News news;
+    std::unique_ptr<Connector> rival;  // to the server's other key, until one is established
 };
+
+bool is_established(Connector& connector);
+// If the connector or its rival is established, only that one stays.
+void choose_established(Connector& connector);
 
 // False: the socket takes nothing.
 bool send_now(zmq::socket_t& socket, Outgoing& message);

@@ -168,6 +168,16 @@ class ZmqLink final : public Link {
         return connect_as(endpoint, &server);
     }
 
+    Result<LinkId> connect_to_either(const std::string& endpoint, const AllowedKey& one,
+                                     const AllowedKey& other) override {
+        auto rival = connectors_.extract(TANIST_TRY(connect_secured(endpoint, other.curve)));
+        rival.mapped().server.node = other.node;
+        const LinkId link = TANIST_TRY(connect_secured(endpoint, one.curve));
+        connectors_.at(link).server.node = one.node;
+        connectors_.at(link).rival = std::make_unique<Connector>(std::move(rival.mapped()));
+        return link;
+    }
+
     void close(LinkId link) override {
         if (connectors_.erase(link) == 0) peers_.forget(link);
     }
@@ -196,6 +206,12 @@ class ZmqLink final : public Link {
         return found != connectors_.end() && !found->second.pending.empty();
     }
 
+    bool is_lost(LinkId link) override {
+        auto found = connectors_.find(link);
+        return found != connectors_.end() && found->second.connected &&
+               !is_established(found->second);
+    }
+
     std::string obstacle(LinkId link) const override {
         auto found = connectors_.find(link);
         if (found == connectors_.end()) return "";
@@ -220,6 +236,9 @@ class ZmqLink final : public Link {
             longest = std::min(longest, find_server(connector));
             flush(connector);
             watch(connector.socket, connector.news, longest, !connector.pending.empty());
+            if (!connector.rival) continue;
+            longest = std::min(longest, find_server(*connector.rival));
+            watch(connector.rival->socket, connector.rival->news, longest, true);
         }
         const size_t first_wake = polled_.size();
         for (int fd : wake) polled_.push_back({fd});
@@ -231,7 +250,10 @@ class ZmqLink final : public Link {
             if (polled_[first_announcement + i].is) loopback_.announcements()[i].clear_queue();
         }
         if (zap_ && zap_news_.may_hold) zap_->serve(allowed_keys_);
-        for (auto& [id, connector] : connectors_) flush(connector);
+        for (auto& [id, connector] : connectors_) {
+            choose_established(connector);
+            flush(connector);
+        }
         uint64_t readable = 0;
         for (size_t i = 0; i < wake.size(); ++i) {
             readable |= uint64_t{polled_[first_wake + i].is} << i;

@@ -124,6 +124,21 @@ TEST_CASE("zap: a client does not talk to a server with another key than it expe
     CHECK_FALSE(doors.hear(kNobody));
 }
 
+TEST_CASE("zap: a client reaches a server under either of two keys, and learns which") {
+    const CurvePair good = new_pair();
+    Doors doors({{allow(good, Right::lead)}, false});
+    const AllowedKey used = allow(doors.server_pair, Right::lead);
+    const AllowedKey unused = allow(new_pair(), Right::lead);
+    Link& link = *doors.client(good).link;
+    for (const auto& [one, other] : {std::pair(used, unused), std::pair(unused, used)}) {
+        Doors::Client{&link, link.connect_to_either(doors.endpoint, one, other).value()}.say(1);
+        REQUIRE(doors.server->send(doors.hear().value().from, Bytes(kEnvelopeBytes, 2), {}));
+        std::optional<Incoming> answer;
+        while (!(answer = link.receive())) link.wait({}, 1s);
+        CHECK(answer->caller.node == used.node);
+    }
+}
+
 TEST_CASE("zap: a stranger is heard only while strangers are admitted, and is told apart") {
     const CurvePair stranger = new_pair();
     Doors doors({{}, true});
