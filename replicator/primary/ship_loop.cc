@@ -122,6 +122,7 @@ void ShipLoop::run() {
         publish_views();
         send_posted();
         if (options_.host != nullptr) options_.host->send_answers();
+        follow_own_key();
     }
 }
 
@@ -175,7 +176,7 @@ size_t ShipLoop::free_slot() const {
     }
 }
 
-// Sends the member list to members that lack it. A new key of this node restarts every session.
+// Sends the member list to members that lack it.
 void ShipLoop::maintain_keys() {
     const Instant now = boot_now();
     if (!key_polls_.allows(now)) return;
@@ -198,7 +199,13 @@ void ShipLoop::maintain_keys() {
         member_list_sender_->maintain(members, links);
         members_kept_.store(member_list_sender_->kept_by_all(members));
     }
+    follow_own_key();
+}
+
+// A connection proves the key with which it was opened. Naming another key there raises an alarm.
+void ShipLoop::follow_own_key() {
     if (options_.self.node == peer_auth_->identity().key()) return;
+    witness_links_->maintain({}, boot_now());
     options_.self.node = peer_auth_->identity().key();
     for (auto& peer : peers_) {
         peer->progress->set_identity(options_.self);

@@ -123,6 +123,7 @@ class ShipLoop {
     void send_posted();
     void send_apart(Peer& peer, Body message);
     void maintain_keys();
+    void follow_own_key();
     void receive_all();
     bool served_apart(Peer* peer, const Incoming& incoming, const Envelope& envelope);
     bool refuses_epoch(const Peer& peer, const Incoming& incoming, const Envelope& envelope) const;

@@ -235,3 +235,15 @@ def a_distant_member_tells_its_status_and_hears_of_its_removal(lab):
 def a_stop_hands_over_to_a_distant_replica(lab):
     with distant_cluster(lab, 'ab', 0.48):
         lab.stop('a'), eventually(lambda: lab.must('status', 'b')['role'] == 'primary')
+
+
+def rotate(lab, node):
+    (old := key(lab, node)), lab.must('keys', 'rotate', node)
+    eventually(lambda: key(lab, node) != old and not any(map(knows_rotation, lab.nodes)))
+
+
+@case
+def the_new_key_of_a_distant_primary_raises_no_alarm(lab):
+    with distant_cluster(lab, 'abw', 0.3, *AUTOMATIC):
+        eventually(lambda: voters(lab, 'w') == 3), rotate(lab, 'a')
+        assert not lab.must('keys', 'show', 'w')['alarm']
