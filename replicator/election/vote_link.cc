@@ -8,9 +8,7 @@
 namespace tanist {
 namespace {
 
-// A connection without an answer for this time is opened anew. If a connection is not established,
-// each attempt gets twice the time.
-constexpr Nanos kSilentAfter = 1s;
+constexpr Nanos kSilentAtLeast = 1s;
 // A link that takes no messages is opened anew, but at most once in this time.
 constexpr Nanos kReopenEvery = 100ms;
 constexpr Nanos kHandEvery = 500ms;
@@ -25,11 +23,16 @@ constexpr Nanos kDataFirst = 2s;
 Status VoteLink::open(const VoterList& list) {
     TANIST_TRY(peer_auth_.open());
     list_id_ = list.config.id;
+    // A follower's message is answered only by the leader's next heartbeat.
+    silent_after_ = std::max(kSilentAtLeast, list.config.timing.heartbeat * 5 / 2);
+    // A profile is meant for round trips of up to half its heartbeat.
+    connects_within_ =
+        std::max(kSilentAtLeast, first_answer_within(list.config.timing.heartbeat / 2));
     for (const Member& address : list.addresses) {
         if (address.key == identity().key() || failover::is_authority(address.key)) continue;
         Peer& peer = peers_[address.key];
         peer.address = address;
-        peer.patience = kSilentAfter;
+        peer.patience = connects_within_;
         const failover::Member* member = list.config.find(address.key);
         peer.witness = member != nullptr && member->witness;
     }
@@ -57,7 +60,7 @@ void VoteLink::reopen(Peer& peer, Instant now) {
     if (peer.link != 0) peer_auth_.link().close(peer.link);
     peer.link = 0;
     peer.opened = now;
-    peer.asked = peer.held = Instant{0};
+    peer.asked = Instant{0};
     peer.used = false;
     peer_auth_.reload();  // a new key of the voter may be the reason
     auto link = peer_auth_.connect(peer.address);
@@ -120,16 +123,17 @@ bool VoteLink::is_outranked(Instant since) const {
     });
 }
 
+// If a connection is not established in time, the next attempt gets twice as long.
 bool VoteLink::is_dead(Peer& peer, Instant now) const {
-    if (!peer_auth_.link().holds(peer.link)) {
-        if (peer.used) peer.patience = kSilentAfter;
-        // The messages that have waited for the connection leave only now.
-        if (std::exchange(peer.held, Instant{0}).ns != 0 && peer.asked.ns != 0) peer.asked = now;
-    } else if (peer.held.ns == 0) {
-        peer.held = now;
+    if (peer_auth_.link().holds(peer.link)) {
+        peer.asked = now;  // its messages have not left yet
+        if (now - peer.opened < peer.patience) return false;
+        peer.patience = std::min(2 * peer.patience, kFirstAnswerPatience);
+        return true;
     }
-    const bool silent = peer.asked.ns != 0 && now - peer.asked >= peer.patience;
-    return silent || (peer.held.ns != 0 && now - peer.held >= peer.patience);
+    if (peer.used) peer.patience = connects_within_;
+    return (peer.asked.ns != 0 && now - peer.asked >= silent_after_) ||
+           peer_auth_.link().is_lost(peer.link);
 }
 
 void VoteLink::maintain(Instant now) {
@@ -137,10 +141,7 @@ void VoteLink::maintain(Instant now) {
     receive_all(now);
     if (key_polls_.allows(now)) peer_auth_.reload();
     for (auto& [node, peer] : peers_) {
-        if (is_dead(peer, now)) {
-            peer.patience = std::min(2 * peer.patience, kFirstAnswerPatience);
-            reopen(peer, now);
-        }
+        if (is_dead(peer, now)) reopen(peer, now);
         const Nanos every = peer.has < list_id_ ? kHandEvery : kAskEvery;
         if (list_id_ != failover::ConfigId{} && now - peer.handed >= every) hand_list(peer, now);
     }

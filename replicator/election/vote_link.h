@@ -53,8 +53,7 @@ class VoteLink {
         Instant opened{0};
         Instant heard{0};
         Instant asked{0};   // first send since the voter was last heard; zero: none
-        Instant held{0};    // since when `link` has queued messages; zero: it has none
-        Nanos patience{0};  // how long `link` may take to connect or to be answered
+        Nanos patience{0};  // how long `link` may take to connect
         bool used = false;  // something was sent or queued on `link`
         Position synced;    // of its log, when it last answered; zero: unknown
         failover::ConfigId has;
@@ -71,6 +70,8 @@ class VoteLink {
     bool data_lacks_list(Instant now) const;
 
     PeerAuth peer_auth_;
+    Nanos silent_after_{0};
+    Nanos connects_within_{0};    // at the first attempt
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;

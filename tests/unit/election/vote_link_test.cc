@@ -52,10 +52,11 @@ struct Correspondence : Home {
     MutePort port;
     NodeKey other;
 
-    Correspondence() {
+    explicit Correspondence(failover::Timing timing = {}) {
         other.bytes[0] = 7;
         VoterList list;
         list.config.id = {Epoch(1), 1};
+        list.config.timing = timing;
         list.addresses = {{.name = "a", .endpoint = "tcp://127.0.0.1:1", .key = self},
                           {.name = "b", .endpoint = port.endpoint, .key = other, .plain = true}};
         REQUIRE(link.open(list).ok());
@@ -76,6 +77,7 @@ struct Voter {
     Member address{.plain = true};
     failover::ConfigId has;
     bool got_list = false;
+    LinkId connection = 0;  // the newest that has brought a message
 
     explicit Voter(uint8_t key) {
         address.key.bytes[0] = key;
@@ -86,6 +88,8 @@ struct Voter {
         while (auto incoming = link->receive()) {
             auto envelope = decode_envelope(incoming->envelope);
             auto body = decode_body(*envelope, incoming->body.bytes());
+            connection = std::max(connection, incoming->from);
+            if (envelope->type != MessageType::voters) continue;
             got_list |= !std::get<Voters>(*body).list.empty();
             Message have;
             have.body = VotersHave{.node = address.key, .epoch = has.epoch, .version = has.version};
@@ -103,7 +107,8 @@ struct Handing : Home {
     Voter witness{8};
     VoterList list;
 
-    Handing() {
+    explicit Handing(failover::Timing timing = {}) {
+        list.config.timing = timing;
         list.config.id = {Epoch(3), 1};
         list.addresses = {
             {.name = "a", .endpoint = "tcp://127.0.0.1:1", .key = self},
@@ -174,4 +179,23 @@ TEST_CASE("vote link: what has not come about in time gets twice the time at the
     CHECK_FALSE(with.port.is_called());
     with.talk(1s);
     CHECK(with.port.is_called());
+}
+
+TEST_CASE("vote link: with wan the first attempt lasts for a distant handshake") {
+    Correspondence with(timing_of(failover::TimingProfile::wan));
+    with.talk(500ms);
+    REQUIRE(with.port.is_called());
+    with.talk(3s);
+    CHECK_FALSE(with.port.is_called());
+}
+
+TEST_CASE("vote link: with wan silence ends a connection after two heartbeats, and within three") {
+    for (const Nanos silence : {2s, 3s}) {
+        Handing with(timing_of(failover::TimingProfile::wan));
+        with.hear_both_after(0s);
+        const LinkId first = with.data.connection;
+        with.link.send(with.data.address.key, failover::PromiseAsk{1}, with.now);
+        with.hear_both_after(silence);
+        CHECK((with.data.connection != first) == (silence == 3s));
+    }
 }
