@@ -40,8 +40,8 @@ std::optional<AckRule> unprotected_rule(const failover::Config& config, uint32_t
 }  // namespace
 
 Status FailoverHost::start() {
-    TANIST_TRY(link_.open(start_.list));
-    signer_.emplace(link_.identity());
+    TANIST_TRY(link_->open(start_.list));
+    signer_.emplace(link_->identity());
     control_ = TANIST_TRY(Control::open(start_.layout.control(), true, false));
     promise_ = TANIST_TRY(manual() ? PromiseFile() : PromiseFile::open(start_.layout.promise()));
     const auto log = start_.log_state();
@@ -145,8 +145,8 @@ void FailoverHost::run() {
     perform(first_);
     while (!stopping_.load()) {
         const Nanos left = std::clamp(node_->deadline() - boot_now(), Nanos(0), kElectionWait);
-        link_.wait(inbox_.fd(), deferred_.empty() && ticked_ ? left : kRolePoll);
-        link_.maintain(boot_now());
+        link_->wait(inbox_.fd(), deferred_.empty() && ticked_ ? left : kRolePoll);
+        link_->maintain(boot_now());
         decide_whether_to_stand(boot_now());
         take_inbox();
         if (!manual()) publish(boot_now());
@@ -159,12 +159,12 @@ void FailoverHost::run() {
 // Voters that a forced promotion left out may return together, as a majority of their old list.
 // They must not elect a second primary while they can reach the first.
 void FailoverHost::decide_whether_to_stand(Instant now) {
-    const bool asks = now < asks_until_ && !link_.all_sent_their_lists();
+    const bool asks = now < asks_until_ && !link_->all_sent_their_lists();
     // The voters may not know this setting yet, and an election would end an apply_delay.
     const bool declines = start_.settings.failover.nofailover &&
                           static_cast<Role>(control_->role.load()) == Role::replica;
     const bool stands =
-        !declines && !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
+        !declines && !asks && !link_->is_outranked(Instant{now.ns - kListCountsFor.count()});
     if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }
 
@@ -174,7 +174,7 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
 bool FailoverHost::is_needless_candidacy(const failover::event::Received& received, Instant now) {
     const auto* ask = std::get_if<failover::VoteAsk>(&received.message);
     if (manual() || ask == nullptr || !ask->pre) return false;
-    if (link_.members().node_of(received.from) != nullptr) return false;
+    if (link_->members().node_of(received.from) != nullptr) return false;
     if (!log_ || now - led_ < kLeasesForMembers * start_.list.config.timing.lease) return true;
     if (ask->terms.base.position > log_->end.position) return false;
     if (ignored_candidacies_.allows(now)) {
@@ -189,7 +189,7 @@ void FailoverHost::take_inbox() {
     for (failover::Event& input : inbox_.take()) deferred_.push_back(std::move(input));
     for (failover::Event& input : std::exchange(deferred_, {})) {
         if (const auto* received = std::get_if<failover::event::Received>(&input)) {
-            link_.heard(received->from, boot_now());
+            link_->heard(received->from, boot_now());
             if (is_needless_candidacy(*received, boot_now())) continue;
         }
         if (!step(input)) deferred_.push_back(std::move(input));
@@ -238,7 +238,7 @@ void FailoverHost::perform(failover::Actions& actions) {
 }
 
 void FailoverHost::act(failover::action::Send& action) {
-    if (promise_.drop_stale()) link_.send(action.to, action.message, boot_now());
+    if (promise_.drop_stale()) link_->send(action.to, action.message, boot_now());
 }
 
 void FailoverHost::act(failover::action::NotePromise& action) {
@@ -280,7 +280,7 @@ void FailoverHost::act(failover::action::StepDown& action) {
 
 void FailoverHost::act(failover::action::Follow& action) {
     hopeful_until_ = Instant{0};
-    const MemberList& members = link_.members();
+    const MemberList& members = link_->members();
     const Member* leader = start_.list.find(action.token.leader());
     // A voter without an address may be a new member. A stored token may be older than a removal.
     if (!manual() && leader != nullptr && !leader->endpoint.empty() &&
@@ -342,7 +342,7 @@ std::vector<NodeKey> FailoverHost::following(Instant now) const {
     std::erase_if(voters, [&](const NodeKey& voter) {
         const Member* address = start_.list.find(voter);
         if (address == nullptr) return true;
-        const Instant heard = std::max(link_.heard_at(voter), began_);
+        const Instant heard = std::max(link_->heard_at(voter), began_);
         if (!leads) return voter != self() && now - heard > kListCountsFor;
         if (start_.list.config.find(voter)->witness) return false;
         const std::optional<PeerReport> report = control_.peer_at(address->endpoint, kNoWait);
@@ -385,7 +385,7 @@ void FailoverHost::publish(Instant now) {
             ? own
             : unprotected_rule(start_.list.config, seen.policy.k, connection_rules(control_, now));
     control_.set_failover(failover_status(
-        {start_.list, link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
+        {start_.list, *link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
          in_use, std::move(held), leads ? unprotected : std::nullopt,

@@ -47,9 +47,10 @@ struct FailoverStart {
 
 class FailoverHost {
   public:
-    // `epoch_guard` must outlive the host.
-    FailoverHost(FailoverStart start, EpochGuard& epoch_guard)
-        : start_(std::move(start)), epoch_guard_(epoch_guard) {}
+    // `epoch_guard` must outlive the host. `link` is new, or that of a host that has stopped.
+    FailoverHost(FailoverStart start, EpochGuard& epoch_guard, std::shared_ptr<VoteLink> link)
+        : start_(std::move(start)), epoch_guard_(epoch_guard), link_(std::move(link)) {}
+    std::shared_ptr<VoteLink> link() const { return link_; }
     Status start();
     ~FailoverHost() { stop(false); }
     // `for_good`: a leader closes its gate. Otherwise another host continues from here.
@@ -107,7 +108,7 @@ class FailoverHost {
     std::optional<IdentitySigner> signer_;
     Control control_;
     PromiseFile promise_;  // not open with manual failover
-    VoteLink link_{start_.layout, start_.settings};
+    const std::shared_ptr<VoteLink> link_;
     std::unique_ptr<failover::Node> node_;  // stepped under the EpochGuard's mutex
     failover::Actions first_;               // actions from the node's start
     std::unique_ptr<HardStateKeeper> keeper_;

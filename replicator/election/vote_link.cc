@@ -21,7 +21,17 @@ constexpr Nanos kDataFirst = 2s;
 }  // namespace
 
 Status VoteLink::open(const VoterList& list) {
-    TANIST_TRY(peer_auth_.open());
+    std::map<NodeKey, Peer> before = std::exchange(peers_, {});
+    // A connection proves the key with which it was opened.
+    const Identity present = TANIST_TRY(Identity::load(peer_auth_.layout().identity()));
+    if (before.empty() || present.key() != identity().key()) {
+        before.clear();
+        TANIST_TRY(peer_auth_.open());
+    } else {
+        const MemberList members = TANIST_TRY(read_member_list(peer_auth_.layout()));
+        TANIST_TRY(peer_auth_.take_list(members));
+    }
+    first_maintained_ = Instant{0};
     list_id_ = list.config.id;
     // A follower's message is answered only by the leader's next heartbeat.
     silent_after_ = std::max(kSilentAtLeast, list.config.timing.heartbeat * 5 / 2);
@@ -35,7 +45,15 @@ Status VoteLink::open(const VoterList& list) {
         peer.patience = connects_within_;
         const failover::Member* member = list.config.find(address.key);
         peer.witness = member != nullptr && member->witness;
+        for (auto& [key, old] : before) {
+            if (old.address.endpoint != address.endpoint || old.address.plain != address.plain ||
+                !peer_auth_.is_same_node(key, address.key))
+                continue;
+            std::swap(peer.link, old.link);
+            peer.opened = old.opened;
+        }
     }
+    for (const auto& [key, old] : before) peer_auth_.link().close(old.link);
     const Bytes logs =
         TANIST_TRY(read_if_there(peer_auth_.layout().voter_logs(), kMemberListBytesMax));
     for (ByteReader in(logs); in.ok() && in.left() > 0;) {

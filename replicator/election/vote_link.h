@@ -28,7 +28,8 @@ inline uint64_t tag_of(const NodeKey& voter) { return hash64(voter.bytes); }
 class VoteLink {
   public:
     VoteLink(Layout layout, const Settings& settings) : peer_auth_(std::move(layout), settings) {}
-    // Call this before the link's thread starts.
+    // Call this while no other thread uses the link. A further call keeps the connections to the
+    // voters that stay, and forgets their answers.
     Status open(const VoterList& list);
 
     const Identity& identity() const { return peer_auth_.identity(); }

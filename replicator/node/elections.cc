@@ -138,8 +138,9 @@ Status Elections::begin_voting(const failover::Config& config, const NodeKey& fo
     return promise.write({founder, role_.file().epoch, until});
 }
 
-// Writers wait until the next host is elected.
+// Writers wait until the next host is elected, so that host takes the connections over.
 void Elections::stop_for_new_list() {
+    if (host_) next_link_ = host_->link();
     stop(false);
     if (role_.engine()) {
         site_.control->writers_wait.store(1);
@@ -322,7 +323,9 @@ Status Elections::start_host() {
                         [this, generation = generation_](failover::Action action) {
                             orders_.put(node_order::OfHost{std::move(action), generation});
                         }};
-    auto started = std::make_unique<FailoverHost>(std::move(start), site_.host.epoch_guard());
+    if (!next_link_) next_link_ = std::make_shared<VoteLink>(site_.layout, site_.settings);
+    auto started = std::make_unique<FailoverHost>(std::move(start), site_.host.epoch_guard(),
+                                                  std::move(next_link_));
     TANIST_TRY(started->start());
     show_voting(ok_status());
     std::lock_guard lock(mutex_);

@@ -142,10 +142,11 @@ class Elections {
     RateLimit changes_{2s};                    // attempts to change the list
     std::optional<std::string> last_outcome_;  // why the last one failed
     Instant host_started_{0};
-    uint64_t generation_ = 0;           // the number of manual hosts that have stopped
-    Instant needed_{0};                 // when a manual host was last needed
-    std::vector<Member> started_with_;  // the members of that host
-    bool has_got_message_ = false;      // that host, from another voter
+    std::shared_ptr<VoteLink> next_link_;  // for the next host; null: it connects anew
+    uint64_t generation_ = 0;              // the number of manual hosts that have stopped
+    Instant needed_{0};                    // when a manual host was last needed
+    std::vector<Member> started_with_;     // the members of that host
+    bool has_got_message_ = false;         // that host, from another voter
     std::atomic<int> votes_queued_{0};
     RateLimit author_polls_{2s, 4};       // each may hold this thread for a second
     RateLimit revivals_{2s};              // restarts of the host

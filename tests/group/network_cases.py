@@ -247,3 +247,13 @@ def the_new_key_of_a_distant_primary_raises_no_alarm(lab):
     with distant_cluster(lab, 'abw', 0.3, *AUTOMATIC):
         eventually(lambda: voters(lab, 'w') == 3), rotate(lab, 'a')
         assert not lab.must('keys', 'show', 'w')['alarm']
+
+
+@case
+def distant_voters_keep_their_connections_when_a_voter_is_added(lab):
+    def callers_of_primary():
+        return {row[2] for row in map(str.split, open('/proc/thread-self/net/tcp')) if row[1].endswith(':%X' % 7097) and row[3] == '01'}
+    with distant_cluster(lab, 'abc', 0, *AUTOMATIC):
+        before = eventually(lambda: len(callers := callers_of_primary()) == 2 and callers)
+        lab.start('w'), lab.add('a', 'w'), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 4), takes_writes(lab, 'a')
+        assert before & callers_of_primary()
