@@ -123,7 +123,8 @@ bool is_marked_apart(const std::string& path, const Layout& file) {
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     std::string above = directory_of(path);
     const std::string birth = birth_of(above);
-    if (lines.size() < 3 || (!birth.empty() && lines[0] != birth + subvolume_of(above)))
+    const Result<std::string> subvolume = subvolume_of(above);
+    if (lines.size() < 3 || (!birth.empty() && subvolume && lines[0] != birth + *subvolume))
         return false;  // a copy
     const std::string part = directory_part(lines[2]);
     for (auto levels = std::ranges::count(part, '/'); levels > 0; --levels)
@@ -220,10 +221,11 @@ Status Patterns::mark(const Layout& group, const std::string& directory) const {
     }
     if (text.empty()) return remove_path(path + kMark);
     TANIST_TRY(check_trusted_directory(path));
+    const std::string subvolume = TANIST_TRY(subvolume_of(path));
     // On overlayfs the first write copies the directories, which changes their birth.
     for (int writes = 0; writes < 2; ++writes) {
         const std::string whole =
-            birth_of(path) + subvolume_of(path) + "\n" + birth_of(group.root()) + "\n" + text;
+            birth_of(path) + subvolume + "\n" + birth_of(group.root()) + "\n" + text;
         const Result<Bytes> before = read_file(path + kMark, whole.size());
         if (before && std::ranges::equal(*before, view_of(whole))) break;
         TANIST_TRY(replace_file(path + kMark, view_of(whole)));

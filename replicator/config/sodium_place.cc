@@ -89,7 +89,7 @@ Result<std::string> place_of(const std::string& directory, const std::string& re
     if (birth.empty() && !recorded.empty() && !recorded.starts_with(' '))
         return unknown_birth(directory);
     std::string start = birth + " " + std::to_string(hash64(view_of(path))) + " ";
-    if (const std::string subvolume = subvolume_of(directory); !subvolume.empty())
+    if (const std::string subvolume = TANIST_TRY(subvolume_of(directory)); !subvolume.empty())
         start += subvolume + " ";
     // Programs of one user may see different keys (systemd's PrivateTmp). They must not rewrite the
     // node file in turns.
@@ -103,7 +103,7 @@ Result<std::string> place_of(const std::string& directory, const std::string& re
 Result<bool> is_place(const std::string& directory, const std::string& recorded) {
     const std::string birth = birth_with_link(directory);
     if (!birth.empty() && recorded.starts_with(birth + " ") &&
-        !are_other_subvolumes(recorded, subvolume_of(directory)))
+        !are_other_subvolumes(recorded, TANIST_TRY(subvolume_of(directory))))
         return true;
     const std::string path = TANIST_TRY(machine_and_path(directory));
     const std::string proof = TANIST_TRY(proof_of(path));

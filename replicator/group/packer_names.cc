@@ -63,9 +63,10 @@ Status Packer::check_directory(const std::string& directory) const {
     TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
+    const std::string subvolume = TANIST_TRY(subvolume_of(path));
     // An earlier version has recorded no subvolume.
     if (directories_.contains(directory + birth) ||
-        directories_.contains(directory + birth + subvolume_of(path)))
+        directories_.contains(directory + birth + subvolume))
         return ok_status();
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
@@ -117,7 +118,7 @@ Status Packer::accept_directory(const std::string& directory,
         return !stamp || is_snapshot ||
                (is_replaced && stamp->identity() != ledger_.get(name).place.stamp.identity());
     };
-    const std::string entry = directory + birth + subvolume_of(path);
+    const std::string entry = directory + birth + TANIST_TRY(subvolume_of(path));
     const Status known = check_directory(directory);
     // A mark that stayed would accept a later copy of this directory.
     if (directories_.contains(entry) && path_exists(path + kAccept))

@@ -14,8 +14,8 @@ namespace tanist {
 Result<bool> can_rename_between(const std::string& from, const std::string& to);
 std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
 // "@257" for a directory in that subvolume of btrfs, else "". A snapshot has the birth_of() of its
-// original, and another subvolume. The number survives a boot.
-std::string subvolume_of(const std::string& directory);
+// original, and another subvolume. The number survives a boot. An error may be transient.
+Result<std::string> subvolume_of(const std::string& directory);
 // On btrfs a store into a mapping needs a new block, and raises SIGBUS if the disk is full. This
 // makes an empty file reuse its blocks, unless a snapshot shares them.
 void overwrite_in_place(const File& empty);

@@ -15,10 +15,13 @@
 namespace tanist {
 namespace {
 
+bool is_btrfs(const struct statfs& facts) {
+    return static_cast<uint32_t>(facts.f_type) == BTRFS_SUPER_MAGIC;
+}
+
 bool is_on_btrfs(const File& file) {
     struct statfs facts {};
-    return ::fstatfs(file.fd(), &facts) == 0 &&
-           static_cast<uint32_t>(facts.f_type) == BTRFS_SUPER_MAGIC;
+    return ::fstatfs(file.fd(), &facts) == 0 && is_btrfs(facts);
 }
 
 }  // namespace
@@ -42,14 +45,20 @@ Status DirectWriter::write_at(uint64_t offset, size_t bytes) {
     return file_.write_at(offset, ByteView(buffer_, bytes));
 }
 
-std::string subvolume_of(const std::string& directory) {
+Result<std::string> subvolume_of(const std::string& directory) {
+    // Only btrfs needs a descriptor.
+    struct statfs facts {};
+    if (::statfs(directory.c_str(), &facts) == 0 && !is_btrfs(facts)) return std::string();
     const Result<File> opened = File::open_unchecked(directory, File::Mode::read);
     btrfs_ioctl_ino_lookup_args question{};
     question.objectid = 256;  // the root of a subvolume, for which every user may ask
-    if (!opened || !is_on_btrfs(*opened) ||
-        ::ioctl(opened->fd(), BTRFS_IOC_INO_LOOKUP, &question) != 0)
-        return "";
-    return "@" + std::to_string(question.treeid);
+    if (opened && ::ioctl(opened->fd(), BTRFS_IOC_INO_LOOKUP, &question) == 0)
+        return "@" + std::to_string(question.treeid);
+    const int code = errno;
+    const Error why = opened ? Error{Errc::io, "cannot read the subvolume of " + directory, code}
+                             : opened.error();
+    if (may_be_transient(why)) return why;
+    return std::string();
 }
 
 void overwrite_in_place(const File& empty) {

@@ -100,3 +100,12 @@ def a_replica_that_was_rolled_back_needs_no_word_to_lead_again(lab):
     lab.start('a'), insert(lab.waiting('b/s/x.db', 'applied:1'), 1)
     eventually(lambda: 'error' not in lab.tanist('switchover', 'b'))
     insert(lab.waiting('a/s/x.db'), 2)
+
+
+@case
+def a_failed_call_erases_no_subvolume_from_a_mark(lab):
+    enter_btrfs(lab), os.makedirs('a/s'), create('a/s/x.db'), lab.must('init', 'a', '--pattern', 's/*.db')
+    os.symlink('0 open:*/a/s/', '../fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.start('a'), eventually(lambda: 'a/s' in lab.problems('a')), lab.kill('a'), os.rename('a/s', 'apart')
+    assert 'apart from its group' in str(lab.tanist('init', 'apart/x.db'))
