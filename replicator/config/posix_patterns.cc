@@ -224,8 +224,10 @@ Status Patterns::mark(const Layout& group, const std::string& directory) const {
     const std::string subvolume = TANIST_TRY(subvolume_of(path));
     // On overlayfs the first write copies the directories, which changes their birth.
     for (int writes = 0; writes < 2; ++writes) {
-        const std::string whole =
-            birth_of(path) + subvolume + "\n" + birth_of(group.root()) + "\n" + text;
+        const std::string birth = birth_of(path), root = birth_of(group.root());
+        if (birth.empty() || root.empty())
+            return Error{Errc::io, "cannot mark " + path + ", because statx fails"};
+        const std::string whole = birth + subvolume + "\n" + root + "\n" + text;
         const Result<Bytes> before = read_file(path + kMark, whole.size());
         if (before && std::ranges::equal(*before, view_of(whole))) break;
         TANIST_TRY(replace_file(path + kMark, view_of(whole)));

@@ -408,3 +408,11 @@ def a_failed_call_lets_no_program_with_a_removed_control_pass_a_fence(lab):
     lab.stop('a'), os.remove(A + '-tanist/control'), start(lab, 'a'), lab.must('fence', A), os.symlink('0 open:*/node', 'fails')
     eventually(lambda: program('SELECT * FROM t') or os.path.lexists('fails.seen'))
     assert not program.begin('INSERT INTO t VALUES(2)').stdout.readline() and values(A) == [1]
+
+
+@case
+def a_failed_call_spoils_no_mark_of_a_directory(lab):
+    os.mkdir('a/s'), create('a/s/x.db'), lab.must('init', 'a', '--pattern', 's/*.db'), os.symlink('0 statx:*/a/s/', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.start('a'), eventually(lambda: 'a/s' in lab.problems('a')), lab.kill('a'), os.rename('a/s', 'apart')
+    assert 'apart from its group' in str(lab.tanist('init', 'apart/x.db'))
