@@ -110,8 +110,8 @@ class DirectoryStore final : public Store {
 
     // A store with content is accepted on any disk, because it may have been moved there.
     Status check_disk() const {
-        const std::string disk = disk_note_.empty() ? "" : disk_of(root_);
-        if (disk.empty()) return ok_status();
+        if (disk_note_.empty() || !path_exists(directory_of(root_))) return ok_status();
+        const std::string disk = disk_of(root_);
         const Result<Bytes> bytes = read_if_there(disk_note_, kDiskNoteBytesMax);
         const std::string noted = bytes ? std::string(bytes->begin(), bytes->end()) : "";
         const std::string now = root_ + "\n" + disk + "\n";
@@ -122,6 +122,7 @@ class DirectoryStore final : public Store {
         const Result<std::vector<std::string>> names = list_directory(root_);
         if (!names && names.error().code != Errc::not_found) return names.error();
         if (names && !names->empty()) {
+            if (disk.empty()) return ok_status();
             // If the database's disk is full, archiving must go on. The next call tries again.
             const Status written = replace_file(disk_note_, view_of(now));
             if (!disk_note_fails_.exchange(!written) && !written) {

@@ -416,3 +416,11 @@ def a_failed_call_spoils_no_mark_of_a_directory(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         lab.start('a'), eventually(lambda: 'a/s' in lab.problems('a')), lab.kill('a'), os.rename('a/s', 'apart')
     assert 'apart from its group' in str(lab.tanist('init', 'apart/x.db'))
+
+
+@case
+def a_failed_call_begins_no_archive_below_a_mount_point(lab):
+    archive_cases.archive_on_disk(lab, 'backup/app'), lab.stop('a'), subprocess.run(['umount', 'backup'], check=True)
+    os.symlink('0 statx:*/backup/.', 'fails'), start_failing(lab, 'a'), insert(lab.connect(A), 1)
+    eventually(lambda: os.listdir('backup') or 'mount the disk' in lab.problems(A))
+    assert not os.listdir('backup')
