@@ -45,10 +45,8 @@ Status VoteLink::open(const VoterList& list) {
         peer.patience = connects_within_;
         const failover::Member* member = list.config.find(address.key);
         peer.witness = member != nullptr && member->witness;
-        for (auto& [key, old] : before) {
-            if (old.address.endpoint != address.endpoint || old.address.plain != address.plain ||
-                !peer_auth_.is_same_node(key, address.key))
-                continue;
+        Peer& old = before[address.key];
+        if (old.address.endpoint == address.endpoint && old.address.plain == address.plain) {
             std::swap(peer.link, old.link);
             peer.opened = old.opened;
         }

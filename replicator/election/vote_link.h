@@ -29,7 +29,7 @@ class VoteLink {
   public:
     VoteLink(Layout layout, const Settings& settings) : peer_auth_(std::move(layout), settings) {}
     // Call this while no other thread uses the link. A further call keeps the connections to the
-    // voters that stay, and forgets their answers.
+    // voters whose key and address stay, and forgets their answers.
     Status open(const VoterList& list);
 
     const Identity& identity() const { return peer_auth_.identity(); }
