@@ -94,7 +94,7 @@ bool VoteLink::put(Peer& peer, Body body, Instant now) {
         .epoch = peer.synced.epoch, .lsn = peer.synced.lsn, .offset = tag_of(peer.address.key)};
     if (send_message(peer_auth_.link(), peer.link, {envelope, std::move(body)})) {
         if (peer.asked.ns == 0) peer.asked = now;
-        peer.used = true;
+        if (!std::exchange(peer.used, true)) peer.opened = now;
         return true;
     }
     peer_auth_.link().close(peer.link);

@@ -51,7 +51,7 @@ class VoteLink {
         Member address;
         bool witness = false;
         LinkId link = 0;
-        Instant opened{0};
+        Instant opened{0};  // if `used`: the time of the first message
         Instant heard{0};
         Instant asked{0};   // first send since the voter was last heard; zero: none
         Nanos patience{0};  // how long `link` may take to connect
