@@ -103,3 +103,9 @@ def a_disk_whose_room_is_unknown_prevents_no_change_of_role(lab):
     two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 room:*', 'fails')
     lab.must('switchover', A), insert(lab.connect(B), 2), shows(A, 1, 2)
     assert os.path.lexists('fails.seen')
+
+
+@case
+def the_doctor_advises_no_removal_of_a_member_that_it_cannot_ask(lab):
+    two_nodes(lab), lab.stop('a'), os.remove(A + '-tanist/identity')
+    assert 'cannot ask' in (said := str(lab.tanist('doctor', A))) and 'members remove' not in said

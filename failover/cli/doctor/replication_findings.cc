@@ -242,7 +242,6 @@ std::vector<Member> replicas_of(const Layout& layout, const Json& status, Findin
 }
 
 std::string why_unreached(const PolledStatus& said) {
-    if (!said.asked) return said.asked.error().message;
     if (!said.obstacle.empty()) return said.obstacle;
     if (std::string why = resolve(said.endpoint).failure; !why.empty()) return why;
     return "nobody answers on " + said.endpoint +
@@ -287,6 +286,9 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                            engine_command(layout));
         } else if (said.reached) {
             findings.passes("replicas", endpoint + " answers");
+        } else if (!said.asked) {
+            findings.fails("replicas", "cannot ask " + endpoint + ": " + said.asked.error().message,
+                           "mend that on this node, and run the doctor again");
         } else {
             findings.fails(
                 "replicas", why_unreached(said),
