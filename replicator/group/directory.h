@@ -28,6 +28,9 @@ struct FileStamp {
 Result<std::vector<std::string>> list_without_directories(const std::string& path);
 // invalid: it is a link, or no regular file.
 Result<FileStamp> stamp_of(const std::string& path);
+// FileStamp::identity() alone. Since Linux 6.13, a query of a file's times makes the next write
+// change its inode. This call asks for none of those times.
+Result<int64_t> identity_of(const File& file);
 // A write in the same tick of the kernel's clock would leave this stamp as it is. `clock_ns`:
 // file_clock_ns() before the stamp was taken.
 bool is_recent(const FileStamp& stamp, int64_t clock_ns);

@@ -104,7 +104,9 @@ Status FileView::open_files(uint64_t inode) {
     const Result<FileStat> opened = file_.stat();
     if (!opened || opened->inode != inode) return changed();
     TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
-    return index_.is_open() ? open_once(wal_, path_ + "-wal", File::Mode::read) : ok_status();
+    if (!index_.is_open()) return ok_status();
+    // With relatime, the first read after each commit would change the WAL's inode.
+    return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
 }
 
 Status FileView::refresh() {
@@ -188,7 +190,7 @@ Status FileView::read_wal_state() {
     if (place_.wal.max_frame == 0) return ok_status();
     page_bytes_ = TANIST_TRY(read_wal_header()).page_bytes;
     pages_ = place_.wal.db_pages;
-    if (const auto wal = stamp_of(path_ + "-wal")) place_.wal_identity = wal->identity();
+    if (const auto identity = identity_of(wal_)) place_.wal_identity = *identity;
     return ok_status();
 }
 
@@ -411,7 +413,7 @@ Status FileView::keep() {
     if (!opened) return opened.error();
     connection_ = std::move(*opened);
     TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
-    return open_once(wal_, path_ + "-wal", File::Mode::read);
+    return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
 }
 
 bool FileView::is_slow_to_recover() {

@@ -34,6 +34,12 @@ int control_lock(const File& file, int command, short type, ByteRange range) {
     return ::fcntl(file.fd(), command, &lock) == 0 ? lock.l_type : -1;
 }
 
+FileStamp to_stamp(const struct statx& found) {
+    const auto ns = [](statx_timestamp time) { return time.tv_sec * kSecondNs + time.tv_nsec; };
+    return FileStamp{found.stx_ino, found.stx_size, ns(found.stx_mtime), ns(found.stx_ctime),
+                     (found.stx_mask & STATX_BTIME) != 0 ? ns(found.stx_btime) : 0};
+}
+
 bool is_journal(const std::string& name) {
     return name.ends_with("-wal") || name.ends_with("-journal");
 }
@@ -62,9 +68,14 @@ Result<FileStamp> stamp_of(const std::string& path) {
     if (!S_ISREG(found.stx_mode))
         return invalid(path +
                        " is a link or no regular file; remove it, or move the real file there");
-    const auto ns = [](statx_timestamp time) { return time.tv_sec * kSecondNs + time.tv_nsec; };
-    return FileStamp{found.stx_ino, found.stx_size, ns(found.stx_mtime), ns(found.stx_ctime),
-                     (found.stx_mask & STATX_BTIME) != 0 ? ns(found.stx_btime) : 0};
+    return to_stamp(found);
+}
+
+Result<int64_t> identity_of(const File& file) {
+    struct statx found {};
+    if (::statx(file.fd(), "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found) != 0)
+        return system_error(file.path());
+    return to_stamp(found).identity();
 }
 
 bool is_recent(const FileStamp& stamp, int64_t clock_ns) {

@@ -63,9 +63,10 @@ struct FileStat {
 
 class File {
   public:
-    // New files have mode 0600. Only `read` follows a symbolic link at the end of the path.
+    // New files have mode 0600. Only reading modes follow a symbolic link at the end of the path.
     enum class Mode {
         read,
+        read_noatime,  // if this user owns the file, reads leave its time of access as it is
         write,
         create,      // opens the file or creates it
         create_new,  // fails if the name exists, so no other user can have prepared the file

@@ -48,6 +48,8 @@ int open_flags(File::Mode mode) {
     switch (mode) {
         case File::Mode::read:
             return O_RDONLY;
+        case File::Mode::read_noatime:
+            return O_RDONLY | O_NOATIME;
         case File::Mode::write:
             return O_RDWR | O_NOFOLLOW;
         case File::Mode::create:
@@ -100,6 +102,8 @@ Result<File> File::open_at(int directory, const std::string& name, int flags,
     flags |= O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
     const int fd = above_standard_streams(
         static_cast<int>(TEMP_FAILURE_RETRY(::openat(directory, name.c_str(), flags, 0600))));
+    if (fd < 0 && errno == EPERM && (flags & O_NOATIME) != 0)
+        return open_at(directory, name, flags & ~O_NOATIME, path);
     if (fd < 0) return os_error("open", path, errno);
     return File(fd, path);
 }
@@ -148,7 +152,8 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
     if (file && mode != Mode::append) TANIST_TRY(file->check_trusted());
     // A user's own programs keep working after `cp -al`. Root never writes a hard-linked file.
     struct stat found {};
-    if (file && mode != Mode::read && has_left_root() && ::fstat(file->fd(), &found) == 0 &&
+    const bool writes = (open_flags(mode) & O_ACCMODE) != O_RDONLY;
+    if (file && writes && has_left_root() && ::fstat(file->fd(), &found) == 0 &&
         found.st_nlink > 1) {
         return refused(
             path + " has a second name (a hard link); remove that one, or run this as the owner");
