@@ -152,10 +152,7 @@ void Archiver::publish() {
                                        .failing = failure.empty() ? conflict : failure,
                                        .due = due_since_,
                                        .settings = options_.settings_hash});
-    // Archiving goes on, so any other notice matters more.
-    const bool fails = store_->disk_note_fails();
-    if (control_.notice() == (fails ? "" : kDiskNoteFails))
-        control_.set_notice(fails ? kDiskNoteFails : "");
+    control_.set_notice(Topic::archive_disk, store_->disk_note_fails() ? kDiskNoteFails : "");
     changed_.notify_all();
 }
 

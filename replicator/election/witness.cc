@@ -16,8 +16,8 @@ Witness::Witness(Control& control, RoleHost& host, ClusterId cluster)
     control_->engine_pid.store(static_cast<uint32_t>(process_id()));
     control_->engine_beat_ns.store(boot_now().ns);
     control_->role.store(static_cast<uint32_t>(Role::witness));
-    control_.set_problem("");
-    control_.set_notice("");
+    control_.reset_problems();
+    control_.reset_notices();
     thread_ = std::thread([this] { run(); });
 }
 

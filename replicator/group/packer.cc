@@ -45,7 +45,7 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
         ", which the configuration lacks; add it there, or pause and stop tanistd "
         "and give the right ones to: tanist init --pattern";
     note(NoteLevel::warning, "a pattern is not configured", {{"reason", sentence}});
-    control_.set_notice(sentence);
+    control_.set_notice(Topic::event, sentence);
 }
 
 Packer::~Packer() {

@@ -70,14 +70,12 @@ Status update_durably(const SqliteApi& api, const Layout& layout, Pack& pack,
     return std::move(synced).error().in(name + " is not durable, and takes no writes yet");
 }
 
-// Any other notice matters more.
 void report_checksums(Control& control, FileView& view, const std::string& name) {
     DatabaseHeader header;
     if (!view.read(1, header) || !may_have_checksums(header)) return;
     // A restart of the WAL may have put another page there.
-    if (std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), header.begin()) &&
-        control.notice().empty())
-        control.set_notice(checksums_at_risk(name));
+    if (std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), header.begin()))
+        control.set_notice(Topic::checksums, checksums_at_risk(name));
 }
 
 // True if another file has taken the path, and the known file's WAL is still there. A WAL that was
@@ -100,7 +98,7 @@ void report_former_wal(Control& control, const std::string& name) {
                                  " was replaced beside its former -wal; if SQLite joins both, the "
                                  "file may be damaged on every node, and must be restored again";
     note(NoteLevel::error, "a database may be damaged", {{"reason", sentence}});
-    control.set_notice(sentence, Topic::loss);
+    control.set_notice(Topic::loss, sentence);
 }
 
 }  // namespace
@@ -328,7 +326,7 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
                                  " has lost commits with its WAL, or was damaged; for its state "
                                  "before, see: tanist diverged list";
     note(NoteLevel::error, "a database went back", {{"reason", sentence}});
-    control_.set_notice(sentence, Topic::loss);
+    control_.set_notice(Topic::loss, sentence);
     return true;
 }
 

@@ -240,7 +240,7 @@ Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
             " has lost commits with its -wal, and gets them back from the "
             "pack; if that undoes a restore, copy the file again, or see: tanist diverged list";
         note(NoteLevel::error, "a database has lost its WAL", {{"reason", sentence}});
-        control_.set_notice(sentence, Topic::loss);
+        control_.set_notice(Topic::loss, sentence);
     }
     ledger_.save();
     return write_names(layout_.doubted(), doubted);

@@ -34,7 +34,6 @@ Status Elections::open(const NodeKey& self) {
     (found.missing.empty() ? list_id_ : at_least_) = found.id;
     missing_ = found.missing;
     was_away_ = found.votes;
-    if (found.votes) last_outcome_ = "";  // else the first outcome clears another notice
     TANIST_TRY(suspect_restored_directory(found.votes));
     if (!found.votes) {
         site_.control->lease_deadline_ns.store(0);
@@ -179,7 +178,8 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
                              std::to_string(config.members.size()) + " voters";
     note(NoteLevel::info, "this node votes", {{"database", site_.layout.db}, {"voters", what}});
     TANIST_TRY(audit(site_.layout, {"tanistd", "voters", site_.layout.db, what}));
-    if (!std::exchange(missing_, "").empty()) site_.control.set_problem("");
+    missing_.clear();
+    show_list_write(site_.layout, ok_status());
     return start();
 }
 
@@ -279,18 +279,9 @@ Status Elections::check_ballot() {
     return outcome;
 }
 
-// The role may not show its own problem again, so that one returns afterwards. Writers act on a
-// problem of the capture, so that one stays.
 void Elections::show_voting(const Status& outcome) {
-    Control& control = site_.control;
-    const Topic shown = control->problem_topic;
-    if (outcome && shown == Topic::vote) control.set_problem(hidden_problem_, hidden_topic_);
-    if (outcome || shown == Topic::capture) return;
-    if (shown != Topic::vote) {
-        hidden_problem_ = control.problem();
-        hidden_topic_ = shown;
-    }
-    control.set_problem("it does not vote: " + outcome.error().message, Topic::vote);
+    why_no_vote_ = outcome ? "" : "it does not vote: " + outcome.error().message;
+    site_.control.set_problem(Topic::vote, why_no_vote_);
 }
 
 void Elections::take(failover::event::Received& vote) {
@@ -346,12 +337,13 @@ void Elections::stop(bool for_good) {
 }
 
 void Elections::maintain(bool busy) {
+    site_.control.set_problem(Topic::vote, missing_.empty() ? why_no_vote_ : missing_);
     if (!busy) enter_answers();
     if (!busy) found_voters_when_due();
     if (manual()) {
         if (busy) needed_ = boot_now();
         if (boot_now() - needed_ >= kManualHostStays) stop(false);
-        if (!host_ && site_.control->problem_topic == Topic::vote && revivals_.allows(boot_now()))
+        if (!host_ && !why_no_vote_.empty() && revivals_.allows(boot_now()))
             static_cast<void>(check_ballot());
         return;
     }
@@ -368,7 +360,7 @@ void Elections::maintain(bool busy) {
 // from the state on the disk, as after a restart of the daemon. It writes that state before
 // anything else. The same applies if no failover node could start with a new list of voters.
 void Elections::revive() {
-    if (!missing_.empty()) return site_.control.set_problem(missing_);
+    if (!missing_.empty()) return;
     const bool lost = !host_ || host_->view().role == failover::NodeRole::stopped;
     if (!lost || !revivals_.allows(boot_now())) return;
     stop(false);

@@ -129,8 +129,7 @@ class Elections {
     Bytes file_;        // of list_
     VoterList voters_;  // of the last host
     std::string missing_;
-    std::string hidden_problem_;  // see show_voting()
-    Topic hidden_topic_{};
+    std::string why_no_vote_;
     AuthorityChange authority_;
     bool was_away_ = false;        // this node voted before its start, and no host has run since
     bool log_is_suspect_ = false;  // and the hard state does not say so yet

@@ -298,8 +298,9 @@ std::string Handover::ask_for_problems() {
 void Handover::give_up() {
     const failover::NodeView view = elections_.host()->view();
     if (pending_->asked.kind == Kind::switchover && pending_->left) {
-        note_failed_change("it gave its epoch up, and has not heard " + pending_->target +
-                           " take over; `tanist status` on this machine names the way on");
+        if (elections_.manual())
+            note_failed_change("it gave its epoch up, and has not heard " + pending_->target +
+                               " take over; `tanist status` on this machine names the way on");
         return finish(
             Error{Errc::unknown_outcome,
                   pending_->target + " was told to take over and has not said that it did" +
@@ -338,23 +339,17 @@ void Handover::give_up() {
 // With manual failover no election follows. The cluster may then have no primary until an operator
 // acts, also if the cause has passed.
 void Handover::note_failed_change(std::string problem) {
-    if (!elections_.manual()) return;
     failed_change_ = std::move(problem);
     change_failed_at_ = boot_now();
     show_failed_change();
 }
 
-// The replica's own problems go first. The control block may have cut the sentence.
 void Handover::show_failed_change() {
-    if (failed_change_.empty()) return;
-    if (role_.engine()) {  // it may also wait for its demotion
-        if (role_.file().superseded_by.value == 0) failed_change_.clear();
-        return;
-    }
-    const std::string shown = site_.control.problem();
-    const bool may_replace = failed_change_.starts_with(shown);
-    if (site_.control->primary_heard_ns.load() > change_failed_at_.ns) failed_change_.clear();
-    if (may_replace && shown != failed_change_) site_.control.set_problem(failed_change_);
+    const bool leads = role_.engine() && role_.role() == Role::primary &&
+                       lease_gate(*site_.control, boot_now()) == LeaseGate::open;
+    if (leads || site_.control->primary_heard_ns.load() > change_failed_at_.ns)
+        failed_change_.clear();
+    site_.control.set_problem(Topic::election, failed_change_);
 }
 
 // -- orders of the elections
@@ -403,6 +398,7 @@ Status Handover::lead(Epoch next) {
                   : role_.engine() ? change_.remain_primary(next)
                                    : Status(refused("there is no log here"));
     if (done && !elections_.manual()) done = role_.engine()->sync_log();
+    if (done) failed_change_.clear();
     audit_outcome(site_.layout, "promote, epoch " + std::to_string(next.value), site_.layout.db,
                   done, "the voters");
     return done;
@@ -411,7 +407,6 @@ Status Handover::lead(Epoch next) {
 void Handover::cannot_lead(const Error& why) {
     note(NoteLevel::error, "elected, and cannot begin", {{"reason", why.message}});
     const std::string problem = "it was elected, but " + why.message;
-    site_.control.set_problem(problem);
     note_failed_change(problem);
     role_.end_daemon_without_role(why);
     // This node would win the next election, too. Another node can win only after the lease.

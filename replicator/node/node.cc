@@ -67,7 +67,7 @@ Result<std::unique_ptr<Node>> Node::start(const SqliteApi& api, NodeOptions opti
     Error error = std::move(started).error();
     if (error.is_bad_read) error.message += "; if that lasts, see \"A bad block\" in docs/files.md";
     // Nobody reads the output of an engine that an application started.
-    if (node->control_) node->control_.set_problem(error.message);
+    if (node->control_) node->control_.reset_problems(Topic::other, error.message);
     return error;
 }
 
@@ -92,7 +92,7 @@ Status Node::open() {
     auto key = TANIST_TRY(load_or_create_identity(layout_.identity()));
     control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
     control_->primary_heard_ns.store(0);  // this node may have been removed while it was down
-    if (control_.notice() == kDaemonStops) control_.set_notice("");
+    control_.set_notice(Topic::stop, "");
     control_.show_use();
     TANIST_TRY(open_log_key());
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that
@@ -235,7 +235,8 @@ void Node::answer_status_asks() {
     if (role() == Role::replica) {
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
-        if (control_->problem_topic == Topic::vote) status["unready"] = control_.problem();
+        if (const std::string why = control_.problem(Topic::vote); !why.empty())
+            status["unready"] = why;
     }
     const StatusText text{json_line(status)};
     const Epoch epoch = std::max(Epoch(control_->epoch.load()), epoch_guard_.promised());
@@ -252,9 +253,8 @@ void Node::report_unread_vote(const NodeKey& from, const Error& why) {
 void Node::send_answers() {
     answer_status_asks();
     if (key_changed_.exchange(false)) {
-        if (Status followed = peer_auth_.follow_identity(); !followed) {
-            control_.set_problem(followed.error().message);
-        }
+        const Status followed = peer_auth_.follow_identity();
+        control_.set_problem(Topic::key, followed ? "" : followed.error().message);
     }
     commands_.send_answers(peer_auth_.link());
 }
@@ -279,7 +279,7 @@ Refuse Node::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
 // -- the end
 
 void Node::hand_over(Nanos patience) {
-    if (role() == Role::primary && control_.notice().empty()) control_.set_notice(kDaemonStops);
+    if (role() == Role::primary) control_.set_notice(Topic::stop, kDaemonStops);
     const bool is_asked_to = options_.settings.failover.hand_over_on_stop != false &&
                              !endpoints().empty() && !options_.stands_in;
     if (!(epoch_guard_.votes() || is_asked_to) || role() != Role::primary) return;
@@ -353,11 +353,9 @@ void Node::delete_old_copies(Nanos keep) {
     const Status deleted = delete_removed(layout_, keep);
     const std::string sentence =
         deleted ? "" : deleted.error().message + "; delete that expired copy yourself";
-    const std::string former = std::exchange(failed_deletion_, sentence);
-    if (!deleted && sentence != former)
+    if (!deleted && sentence != control_.notice(Topic::deletion))
         note(NoteLevel::warning, "an expired copy stays", {{"reason", sentence}});
-    const std::string shown = control_.notice();  // any other notice matters more
-    if (shown != sentence && (shown.empty() || shown == former)) control_.set_notice(sentence);
+    control_.set_notice(Topic::deletion, sentence);
 }
 
 }  // namespace tanist

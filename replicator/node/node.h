@@ -104,7 +104,6 @@ class Node final : RoleHost {
     Mailbox<NodeOrder> orders_;
     std::atomic<bool> key_changed_{false};  // tells the network thread to load the new identity
     RateLimit unread_votes_{1min};          // of the network thread
-    std::string failed_deletion_;           // of the thread in wait_finished()
     std::vector<std::pair<LinkId, uint64_t>> status_asks_;  // with sessions; of the network thread
     const Site site_;
     AdminCommands commands_{layout_, peer_auth_, orders_};

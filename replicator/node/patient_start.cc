@@ -26,7 +26,7 @@ Result<ShipLock> show_problem(const Layout& layout, const std::string& problem) 
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
-    control.set_problem(problem, Topic::start);
+    control.reset_problems(Topic::start, problem);
     return lock;
 }
 

@@ -27,10 +27,9 @@ bool degrades(const failover::Config& list) {
 
 void Elections::publish_outcome(const std::string& problem, const Status& done) {
     const std::string why = done ? "" : problem + ": " + done.error().message;
+    if (!manual()) site_.control.set_notice(Topic::voters, why);
     if (std::exchange(last_outcome_, why) == why) return;
-    if (!manual()) {
-        site_.control.set_notice(why);
-    } else {
+    if (manual()) {
         // Without voters no host runs, so this is the whole status of the elections.
         site_.control.set_failover(
             json_line({{"problem", why}, {"endpoint", site_.host.own_endpoint()}}));

@@ -95,7 +95,7 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
                    ? "; if this is the original, stop that node and run `tanist unfence`"
                    : "; it may take writes, because its fence failed: " + written.error().message;
     }
-    control.set_problem(why);
+    control.reset_problems(Topic::other, why);
     return refused(why);
 }
 

@@ -33,10 +33,8 @@ Result<failover::Config> config_of(const MemberList& list) {
 void show_list_write(const Layout& layout, const Status& outcome) {
     const std::string problem = "the member list is not stored: ";
     Result<Control> control = Control::open(layout.control(), true, false);
-    if (!control ||
-        !(control->problem().empty() || (*control)->problem_topic == Topic::member_list))
-        return;
-    control->set_problem(outcome ? "" : problem + outcome.error().message, Topic::member_list);
+    if (!control) return;
+    control->set_problem(Topic::member_list, outcome ? "" : problem + outcome.error().message);
 }
 
 PeerAuth::PeerAuth(Layout layout, const Settings& settings)

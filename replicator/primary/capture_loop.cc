@@ -92,8 +92,8 @@ CaptureLoop::~CaptureLoop() { stop(); }
 
 Status CaptureLoop::start() {
     // A voter finds a loss before its election, which starts another engine.
-    if (control_->notice_topic != Topic::loss || !options_.barrier) control_.set_notice("");
-    control_.set_problem("");  // left by an earlier engine
+    control_.reset_notices(Topic::loss, options_.barrier ? control_.notice(Topic::loss) : "");
+    control_.reset_problems();  // left by an earlier engine
     TANIST_TRY(attach({.create = true, .switch_to_wal = true, .busy_timeout_ms = 5000}));
     if (!watch_.works()) {
         note(NoteLevel::warning, "commits of other programs are looked for, not waited for",
@@ -106,8 +106,8 @@ Status CaptureLoop::start() {
 void CaptureLoop::report_switch() {
     const std::string& from = handle_->switched_from();
     if (from.empty()) return;
-    control_.set_notice(options_.layout.db + " was in journal mode '" + from +
-                        "' and was switched to WAL, which replication needs");
+    control_.set_notice(Topic::event, options_.layout.db + " was in journal mode '" + from +
+                                          "' and was switched to WAL, which replication needs");
     note(NoteLevel::warning, "switched to WAL, which replication needs",
          {{"database", options_.layout.db}, {"from", from}});
 }
@@ -408,7 +408,7 @@ bool CaptureLoop::poll() {
 void CaptureLoop::publish_problem(const std::string& sentence) {
     if (sentence == problem_) return;
     problem_ = sentence;
-    control_.set_problem(sentence, sentence.empty() ? Topic::other : Topic::capture);
+    control_.set_problem(Topic::capture, sentence);
     if (!sentence.empty()) note(NoteLevel::error, "capture is held up", {{"reason", sentence}});
 }
 

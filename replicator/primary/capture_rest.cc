@@ -78,9 +78,8 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     }
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
-    if (DatabaseHeader header;
-        handle_->read_db(0, header) && may_have_checksums(header) && control_.notice().empty())
-        control_.set_notice(checksums_at_risk(base_name(db)));
+    if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))
+        control_.set_notice(Topic::checksums, checksums_at_risk(base_name(db)));
     checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {}));
     wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.
@@ -297,15 +296,13 @@ void CaptureLoop::find_stale_wal_at_rest() {
     if (is_older && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
     left_at_ns_ = 0;
     if (is_older || (is_kept && (is_moved || was_truncated)))
-        control_.set_notice(kRestoredInUse, Topic::restore);
+        control_.set_notice(Topic::restore, kRestoredInUse);
     if (!is_older || has_connections()) return;
     if (auto kept = File::open_unchecked(db + "-wal", File::Mode::read)) wal_ = std::move(*kept);
     if (!is_moved) drop_wal();  // otherwise wal_is_of_file() decides
 }
 
-void CaptureLoop::end_restore_notice() {
-    if (control_->notice_topic == Topic::restore) control_.set_notice("");
-}
+void CaptureLoop::end_restore_notice() { control_.set_notice(Topic::restore, ""); }
 
 // The WAL is kept under another name until the next removal.
 Result<bool> CaptureLoop::remove_wal() {
@@ -322,7 +319,7 @@ Result<bool> CaptureLoop::remove_wal() {
         note(NoteLevel::warning, "the database file was restored; its former WAL is set aside",
              {{"database", options_.layout.db}});
     } else {
-        control_.set_notice(kRestoredInUse, Topic::restore);
+        control_.set_notice(Topic::restore, kRestoredInUse);
     }
     return removed;
 }

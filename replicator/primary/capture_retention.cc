@@ -37,9 +37,10 @@ Status CaptureLoop::drop_damage(Lsn needed) {
     const Lsn in_doubt = log_.stat().in_doubt;
     if (std::exchange(reported_doubt_, in_doubt) != in_doubt) {
         note(NoteLevel::error, "the log is damaged", {{"reason", damage->reason}});
-        control_.set_notice("the log was damaged at record " + std::to_string(damage->lsn.value) +
-                            ", so replicas that lack it sync; check the disk, and remove no file "
-                            "of the log by hand");
+        control_.set_notice(
+            Topic::event, "the log was damaged at record " + std::to_string(damage->lsn.value) +
+                              ", so replicas that lack it sync; check the disk, and remove no file "
+                              "of the log by hand");
         request_epoch_record();
     }
     if (needed <= in_doubt || !make_wal_durable()) return ok_status();
@@ -50,6 +51,7 @@ Status CaptureLoop::drop_damage(Lsn needed) {
 bool CaptureLoop::make_wal_durable() {
     if (!capturer_ || capturer_->make_wal_durable()) return true;
     control_.set_notice(
+        Topic::event,
         "a sync of the WAL has failed, so the log may exceed log_bytes_max; check the disk");
     return false;
 }

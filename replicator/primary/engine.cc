@@ -276,11 +276,10 @@ void Engine::State::keep_rules() {
     if (kept) kept = archive_kept;
     has_rule_file = !options.leave_when_idle && path_exists(layout.rule());
     const bool was_owed = std::exchange(owes_rules, !kept);
-    if (kept && control->notice_topic == Topic::rule) control.set_notice("");
-    if (kept) return;
+    if (kept) return control.set_notice(Topic::rule, "");
     const std::string sentence =
         "if this engine ends, the next one will not know its settings: " + kept.error().message;
-    control.set_notice(sentence, Topic::rule);
+    control.set_notice(Topic::rule, sentence);
     if (!was_owed) note(NoteLevel::warning, sentence);
 }
 

@@ -81,6 +81,7 @@ void ShipLoop::reload_members() {
     complete(list);
     const bool current = list == *held && list.epoch >= options_.self.epoch;
     if (current && bytes) members_file_ = *bytes;
+    if (current) control_.set_problem(Topic::member_list, "");  // a command may have written it
     if (options_.ships && !current && (has_members_ || list != *held)) {
         const auto stored = change_member_list(layout, [&](MemberList& next, const NodeKey&) {
             complete(next);

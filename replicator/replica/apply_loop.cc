@@ -147,7 +147,7 @@ Status ApplyLoop::begin_anew(const std::string& happened) {
     shared_.control->applied_lsn.store(0);  // or tanist_wait would vouch for this file
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
-    shared_.control.set_problem(not_ours_);  // until the sync is installed
+    shared_.control.set_problem(Topic::database, not_ours_);  // until the sync is installed
     intent_.set_database(shared_.layout.db);
     const Result<std::optional<Intent>> last = intent_.read();
     Status noted =
@@ -213,7 +213,7 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     applier_.reset();
     if (!exists) follow_file();
     if (Status anew = begin_anew(happened); !anew) {
-        shared_.control.set_problem(anew.error().message);
+        shared_.control.set_problem(Topic::database, anew.error().message);
     } else if (exists && !wal_is_lost_ && !intent_.fsync_failed()) {
         static_cast<void>(open_applier());  // the sync replaces what cannot be opened
     }
@@ -224,8 +224,9 @@ void ApplyLoop::give_up_database(const std::string& happened) {
 void ApplyLoop::replace_unreadable_file(const Error& cause) {
     has_bad_block_ = true;
     shared_.control.set_problem(
+        Topic::database,
         cause.message +
-        "; a sync replaces the file, or if the disk has recovered, restart tanistd");
+            "; a sync replaces the file, or if the disk has recovered, restart tanistd");
     need_sync(cause.message);
 }
 
@@ -239,7 +240,8 @@ void ApplyLoop::maintain_former_readers() {
     if (!former_file_.is_open()) return;
     const bool is_read = former_file_.others();
     if (!is_read) former_file_ = {};
-    shared_.control.set_notice(is_read ? shared_.layout.db +
+    shared_.control.set_notice(Topic::former_readers,
+                               is_read ? shared_.layout.db +
                                              " is a new file, and a program still reads the former "
                                              "one; restart its readers, or they see no new commit"
                                        : "");
@@ -365,7 +367,7 @@ void ApplyLoop::maintain(bool idle) {
             maintained = may_replace_file();
             if (maintained) return give_up_database(kLostPages);
         }
-        shared_.control.set_problem(maintained.error().message);
+        shared_.control.set_problem(Topic::checkpoint, maintained.error().message);
         if (maintained.error().is_bad_read && bad_blocks_.lasts(kCheckpoint, now) &&
             !shared_.applies_late())
             replace_unreadable_file(maintained.error());
@@ -376,7 +378,8 @@ void ApplyLoop::maintain(bool idle) {
     }
     tries_with_loss_ = 0;
     bad_blocks_.was_read(kCheckpoint);
-    if (std::exchange(maintain_failed_, false)) shared_.control.set_problem("");
+    maintain_failed_ = false;
+    shared_.control.set_problem(Topic::checkpoint, "");
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }
 
@@ -432,17 +435,18 @@ void ApplyLoop::apply_what_is_due() {
     const uint64_t hold_version = shared_.hold_version.load();
     if (applier_) {
         if (auto bounded = applier_->set_bounded(shared_.applies_late()); !bounded) {
-            shared_.control.set_problem(bounded.error().message);
+            shared_.control.set_problem(Topic::apply, bounded.error().message);
             return;
         }
     }
     shared_.hold_obeyed.store(hold_version);
     if (!applier_ || stuck_) return;
     if (!shared_.held.load() && std::exchange(hold_stopped_sync_, false))
-        shared_.control.set_problem("");
+        shared_.control.set_problem(Topic::sync, "");
     const Lsn target = due();
     if (target <= applier_->applied().position.lsn) {
-        if (std::exchange(retry_, false)) shared_.control.set_problem("");
+        retry_ = false;
+        shared_.control.set_problem(Topic::apply, "");
         return;
     }
     if (waits_for_readers()) return;
@@ -454,7 +458,7 @@ void ApplyLoop::apply_what_is_due() {
     };
     auto outcome = apply_pause_.run([&] { return applier_->apply(*reader_, target, goes_on); });
     if (!outcome) return apply_failed(outcome.error(), target);
-    if (retry_) shared_.control.set_problem("");
+    shared_.control.set_problem(Topic::apply, "");
     shared_.damaged.store(false);
     retry_ = false;
     publish_applied();
@@ -481,7 +485,7 @@ void ApplyLoop::apply_failed(const Error& error, Lsn target) {
         sentence += damage->reason;
     }
     if (!retry_ || syncs) note(NoteLevel::error, "apply is held up", {{"reason", sentence}});
-    shared_.control.set_problem(sentence);
+    shared_.control.set_problem(Topic::apply, sentence);
     shared_.damaged.store(damage && !syncs);
     retry_ = !syncs;
     if (syncs) need_sync("its log is damaged: " + damage->reason);

@@ -134,7 +134,7 @@ void ApplyLoop::sync_failed(const Error& error) {
     sync_reader_.reset();
     syncing_ = false;
     end_.reset();
-    shared_.control.set_problem("delta sync failed: " + error.message);
+    shared_.control.set_problem(Topic::sync, "delta sync failed: " + error.message);
     shared_.control->sync_total_bytes.store(0);
     progress_.end("failed: " + error.message);
     if (error.is_bad_read && bad_blocks_.lasts("sync", boot_now()) && !shared_.held.load()) {
@@ -150,7 +150,7 @@ void ApplyLoop::sync_failed(const Error& error) {
 void ApplyLoop::save_former_state() {
     const bool is_delayed = shared_.settings.apply_delay != 0s;
     if (is_delayed && applier_ && shared_.layout.is_group())
-        shared_.control.set_notice(kLagHasEnded);
+        shared_.control.set_notice(Topic::lag, kLagHasEnded);
     if (shared_.layout.is_group() || !applier_ || shared_.installing.load() ||
         (!is_delayed && shared_.settings.keep_removed == 0s))
         return;
@@ -168,7 +168,7 @@ void ApplyLoop::save_former_state() {
         (copy ? "is kept for a while as " + *copy : "is not kept: " + copy.error().message);
     note(is_delayed || !copy ? NoteLevel::warning : NoteLevel::info, sentence);
     if (!is_delayed) return;
-    shared_.control.set_notice(kLagHasEnded + ("; " + sentence));
+    shared_.control.set_notice(Topic::lag, kLagHasEnded + ("; " + sentence));
     if (const Result<std::string> later = copy ? save_at_log_end(shared_) : copy; !later) {
         note(NoteLevel::warning, "the delayed commits are not kept",
              {{"reason", later.error().message}});
@@ -195,7 +195,7 @@ void ApplyLoop::try_install() {
     save_former_state();
     if (stop_sync_if_held()) {  // the copy may have taken minutes
         saved_at_ = {};         // and may expire before the release
-        if (shared_.settings.apply_delay != 0s) shared_.control.set_notice("");
+        if (shared_.settings.apply_delay != 0s) shared_.control.set_notice(Topic::lag, "");
         return;
     }
     unpacker_.reset();
@@ -227,7 +227,7 @@ void ApplyLoop::install_failed(const Error& error) {
     shared_.installing.store(!intent || (*intent && (*intent)->syncing));
     if (applier_ && !shared_.installing.load()) open_files();
     if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
-    shared_.control.set_problem(error.message);
+    shared_.control.set_problem(Topic::sync, error.message);
     retry_ = true;
 }
 
@@ -256,12 +256,13 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     shared_.control->sync_total_bytes.store(0);
     const Result<std::string> happened = applier_ ? std::string() : open_installed();
     if (!happened) {
-        shared_.control.set_problem(happened.error().message);
+        shared_.control.set_problem(Topic::sync, happened.error().message);
         return need_sync(happened.error().message);
     }
     shared_.installing.store(false);
     if (!happened->empty()) return give_up_database(*happened);
-    shared_.control.set_problem("");
+    for (const Topic topic : {Topic::sync, Topic::database, Topic::apply, Topic::checkpoint})
+        shared_.control.set_problem(topic, "");
     // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
     maintain(true);
     applied_to(at);

@@ -102,14 +102,13 @@ void LogWriter::pause_under_load() {
 
 void LogWriter::fail(const Error& error) {
     failed_ = true;
-    problem_published_ = true;
     shared_.appended_to().abandon();  // harmless if no record was begun
     // After a failed fdatasync the log must be opened again. Until then sync() returns an error.
     if (!shared_.appended_to().sync()) shared_.lost_sync.store(true);
     const std::string what = error.code == Errc::corrupt
                                  ? "a record from the primary has arrived damaged: "
                                  : "the replication log cannot be written: ";
-    shared_.control.set_problem(what + error.message);
+    shared_.control.set_problem(Topic::log, what + error.message);
     to_net_.push_back(receiver_event::AppendFailed{error.message, error.code});
 }
 
@@ -133,7 +132,8 @@ void LogWriter::finish(const RecordHeader& header) {
     appended_ = true;
     unsynced_bytes_ += header.record_bytes();
     bytes_since_retention_ += header.record_bytes();
-    if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
+    shared_.control.set_problem(Topic::log, "");
+    if (!shared_.sync_log) shared_.control.set_problem(Topic::sync, "");  // none is needed
 }
 
 void LogWriter::report_appended(const RecordHeader& header) {
@@ -213,7 +213,7 @@ void LogWriter::handle(receiver_action::DropSyncLog&) {
     begin_other_log();
     // The next sync removes what remains of the log.
     if (auto dropped = shared_.drop_sync_log(); !dropped) {
-        shared_.control.set_problem(dropped.error().message);
+        shared_.control.set_problem(Topic::log, dropped.error().message);
     }
 }
 
@@ -229,9 +229,10 @@ void LogWriter::keep_sync_log() {
     auto kept = shared_.keep_sync_log();
     keep_is_due_ = !kept;
     if (!kept) {
-        shared_.control.set_problem("the log of a sync: " + kept.error().message);
+        shared_.control.set_problem(Topic::sync, "the log of a sync: " + kept.error().message);
         return;
     }
+    shared_.control.set_problem(Topic::log, "");
     shared_.to_apply.put(apply_command::SyncLogKept{});
     to_net_.push_back(receiver_event::SyncLogKept{});
 }
@@ -240,13 +241,13 @@ void LogWriter::keep_sync_log() {
 void LogWriter::handle(receiver_action::Adopt& command) {
     Status opened = shared_.log ? ok_status() : shared_.open_log(command.group);
     if (!opened) {
-        problem_published_ = true;
-        shared_.control.set_problem("the replication log cannot begin: " + opened.error().message);
+        shared_.control.set_problem(Topic::log,
+                                    "the replication log cannot begin: " + opened.error().message);
         to_net_.push_back(receiver_event::NotAdopted{opened.error().message});
         return;
     }
     shared_.control->durable_lsn.store(shared_.durable_lsn.load());
-    if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
+    shared_.control.set_problem(Topic::log, "");
     to_net_.push_back(receiver_event::Adopted{});
 }
 
@@ -317,9 +318,11 @@ void LogWriter::retain() {
     const uint64_t keep = shared_.settings.segment_bytes() * 4;
     if (may_drop) {
         const Instant until = boot_now() + kRetainLongest;
-        if (auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database, until);
-            !kept)
-            shared_.control.set_problem("log retention failed: " + kept.error().message);
+        const Lsn first = log.stat().first;
+        const auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database, until);
+        if (!kept || *kept != first)
+            shared_.control.set_problem(
+                Topic::retention, kept ? "" : "log retention failed: " + kept.error().message);
         if (boot_now() >= until) retention_.reset();  // goes on after the next batch
     }
     LogStat stat = log.stat();

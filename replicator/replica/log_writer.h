@@ -70,17 +70,16 @@ class LogWriter {
     uint64_t handed_over_ = 0;  // net thread
     std::atomic<uint64_t> handled_{0};
     Stall stall_;
-    std::mutex working_;              // guards the log's writing end and the members below
-    Nanos sync_took_{0};              // duration of the last sync
-    bool problem_published_ = false;  // until a record is stored again
-    bool failed_ = false;             // everything is ignored until the receiver abandons
-    bool open_ = false;               // a record is between begin and finish
-    bool appended_ = false;           // some records are not yet durable
-    bool keep_is_due_ = false;        // keep_sync_log() failed and will be tried again
-    uint64_t taken_bytes_ = 0;        // of the record being appended, not yet reported
-    uint64_t unsynced_bytes_ = 0;     // of the records appended since the last sync
-    uint64_t batch_bytes_ = 0;        // of the records that the last sync covered
-    RunDecoder runs_;                 // of the present session
+    std::mutex working_;           // guards the log's writing end and the members below
+    Nanos sync_took_{0};           // duration of the last sync
+    bool failed_ = false;          // everything is ignored until the receiver abandons
+    bool open_ = false;            // a record is between begin and finish
+    bool appended_ = false;        // some records are not yet durable
+    bool keep_is_due_ = false;     // keep_sync_log() failed and will be tried again
+    uint64_t taken_bytes_ = 0;     // of the record being appended, not yet reported
+    uint64_t unsynced_bytes_ = 0;  // of the records appended since the last sync
+    uint64_t batch_bytes_ = 0;     // of the records that the last sync covered
+    RunDecoder runs_;              // of the present session
     Instant synced_{0};
     RateLimit retention_{500ms};
     uint64_t bytes_since_retention_ = 0;

@@ -80,8 +80,8 @@ Status Replica::State::open(bool replace) {
     shared.control->held.store(shared.held.load() ? 1 : 0);
     shared.control->apply_delay_ns.store(
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));
-    shared.control.set_problem("");
-    shared.control.set_notice("");
+    shared.control.reset_problems();
+    shared.control.reset_notices();
     shared.control.set_archive(ArchiveKind::store, {});
     shared.control.set_archive(ArchiveKind::command, {});
     // When this node becomes primary again, it archives everything that its log has then.

@@ -244,7 +244,7 @@ void ReplicaLoop::act(receiver_action::Send& action) {
 
 Status ReplicaLoop::keep_node(const NodeFile& node) {
     const Status written = write_node_file(shared_.layout.node(), node);
-    if (!written) shared_.control.set_problem(written.error().message);
+    shared_.control.set_problem(Topic::node_file, written ? "" : written.error().message);
     TANIST_TRY(written);
     shared_.node = node;
     shared_.control->epoch.store(node.epoch.value);
@@ -320,7 +320,7 @@ void ReplicaLoop::take_history(const History& theirs) {
 // The sync must not replace unknown commits. The primary gives it up, and begins another one.
 void ReplicaLoop::refuse_sync(const Error& why) {
     tail_check_ = {};
-    shared_.control.set_problem("no sync can begin: " + why.message);
+    shared_.control.set_problem(Topic::sync, "no sync can begin: " + why.message);
 }
 
 void ReplicaLoop::record_primary() {
@@ -408,7 +408,8 @@ void ReplicaLoop::publish_view() {
     }
     block.engine_beat_ns.store(now.ns, std::memory_order_relaxed);
     shared_.control.set_captured({.position = view.end.position});
-    if (view.refusal != published_refusal_) shared_.control.set_notice(view.refusal);
+    if (view.refusal != published_refusal_)
+        shared_.control.set_notice(Topic::refusal, view.refusal);
     published_refusal_ = view.refusal;
     using enum ReplicaCondition::Link;
     ReplicaCondition condition{view.connected ? connected : view.primary_rests ? at_rest : waiting};

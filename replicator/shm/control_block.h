@@ -88,10 +88,10 @@ struct PeerReport {
     bool held = false;  // by an operator
 };
 
-// The mapping of a control block. Every connection and every engine has its own, and nothing is
-// shared through globals, so a fork or a crash leaves nothing locked. The file descriptor stays
-// open. It holds the client's presence: a shared flock that tells the engine that the database is
-// in use.
+// The mapping of a control block. Every connection and every engine has its own. Connections
+// share nothing through globals, so a fork or a crash leaves nothing locked. The file descriptor
+// stays open. It holds the client's presence: a shared flock that tells the engine that the
+// database is in use.
 class Control {
   public:
     // How long the reader of a report waits for a writer that has lost its processor.
@@ -132,8 +132,18 @@ class Control {
     bool batch_is_complete() const;
     // Engine. Connections follow these settings from their next transaction on.
     void set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const;
-    void set_problem(const std::string& sentence, Topic topic = Topic::other);  // engine
+    // The present sentences of all topics, as far as they fit into the block. "": none.
     std::string problem() const;
+    std::string notice() const;
+    // The next six are for any thread of the holder of ship.lock.
+    // "" withdraws the topic's sentence. If no topic has one, that takes no lock.
+    void set_problem(Topic topic, const std::string& sentence);
+    void set_notice(Topic topic, const std::string& sentence);
+    // The same, and withdraws all other topics. Only the start of a role or daemon does that.
+    void reset_problems(Topic topic = Topic::other, const std::string& sentence = "");
+    void reset_notices(Topic topic = Topic::other, const std::string& sentence = "");
+    std::string problem(Topic topic) const;
+    std::string notice(Topic topic) const;
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.
     // Otherwise only those waiters matter that wait for more than durability.
     void bump_acks(bool durable) const;
@@ -158,8 +168,6 @@ class Control {
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine
     // Nothing: the commit is not captured yet, or its entry was overwritten.
     std::optional<Lsn> find_commit_lsn(const WalMoment& moment) const;
-    void set_notice(const std::string& sentence, Topic topic = Topic::other);  // engine
-    std::string notice() const;
     void set_failover(const std::string& json);  // the failover host
     std::string failover() const;
     // Nothing: this kind of archive is not in use. One thread at a time sets each kind.

@@ -220,16 +220,41 @@ struct ControlBypass {
     uint8_t reserved[80];
 };
 
-// The subject of a problem or notice, for code that withdraws only its own.
+// The subject of a problem or notice. Each topic has one sentence, and each comment says what ends
+// it. The start of a role ends all of them; if a cause outlasts a role, its owner sets it again.
+// Earlier versions know the numbers up to 7. Lower numbers are shown first (control_topics.cc).
 enum class Topic : uint32_t {
-    other = 0,
-    member_list = 1,
-    restore = 2,
-    capture = 3,
-    rule = 4,
-    start = 5,  // a service holds ship.lock, and waits until it can start
-    loss = 6,   // a database of a group has lost commits
-    vote = 7,   // this node cannot vote
+    // Problems.
+    other = 0,        // the daemon has failed to start: only the next start
+    member_list = 1,  // the list is written
+    capture = 3,      // a capture works
+    start = 5,        // a service holds ship.lock, and waits until it can start: that start
+    vote = 7,         // the ballot is usable, or a host starts
+    fence = 8,        // a fence or its end is written
+    opening = 9,      // the gate opens, or need not open any more
+    demotion = 10,    // only the next role
+    node_file = 11,   // the replica writes that file
+    key = 12,         // the next change of key works
+    log = 13,         // the replica stores a record, begins its log, or keeps that of a sync
+    sync = 14,        // a sync is installed, or a record comes without one; the release of a hold
+    database = 15,    // a sync is installed
+    apply = 16,       // all due records are applied, or a sync is installed
+    checkpoint = 17,  // a checkpoint works, or a sync is installed
+    retention = 18,   // the replica drops a later segment
+    election = 19,    // this node leads, or hears a primary
+    // Notices.
+    restore = 2,          // the former WAL is gone
+    rule = 4,             // the settings are stored
+    loss = 6,             // a database of a group has lost commits: a role that no election starts
+    former_readers = 20,  // they have closed the former file
+    voters = 21,          // the next change of voters works, or none is due
+    refusal = 22,         // the replica has refused no primary for a while
+    event = 23,           // the next event
+    lag = 24,             // a hold stops the sync that would end the lag
+    stop = 25,            // the next daemon
+    archive_disk = 26,    // the archive's disk is recorded
+    deletion = 27,        // all expired copies are deleted
+    checksums = 28,       // only the next role
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.
@@ -323,7 +348,7 @@ struct ControlBlock {
     std::atomic<ReplicaCondition> replica_condition;
     std::atomic<uint32_t> peers;  // entries of peer[] in use
     std::atomic<uint32_t> problem_sequence;
-    std::atomic<uint8_t> problem[256];  // the engine's current problem, one sentence; "": none
+    std::atomic<uint8_t> problem[256];  // the present problems (see Topic); "": none
 
     // Synchronous commits. ack_tick is a futex word. The engine increments it after changes of
     // `ack`, durable_lsn, commit_lsn and prepare.lsn.
@@ -349,7 +374,7 @@ struct ControlBlock {
 
     alignas(64) ControlPeer peer[limits::kMembersMax];
 
-    // Something that the engine did or refused and that the operator may not expect: one sentence,
+    // Something that the engine did or refused and that the operator may not expect (see Topic);
     // "" none. Unlike a problem, a notice stops nothing.
     alignas(64) std::atomic<uint32_t> notice_sequence;
     std::atomic<uint8_t> notice[256];

@@ -15,9 +15,9 @@ Status outdate_schemas(const Layout& layout, const std::string& path, bool is_op
     const std::string sentence = "the schema of " + base_name(path) +
                                  " went back while it was open; restart its programs, or they may "
                                  "take one table for another";
-    if (!is_open || control.notice() == sentence) return ok_status();
+    if (!is_open || control.notice(Topic::event) == sentence) return ok_status();
     note(NoteLevel::warning, "a schema went back", {{"reason", sentence}});
-    control.set_notice(sentence);
+    control.set_notice(Topic::event, sentence);
     return ok_status();
 }
 

@@ -240,7 +240,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     next.role = Role::fenced;
     if (Status written = role_.write(next); !written) {
         unwritten_fence_ = next.epoch;
-        site_.control.set_problem(kFenceIsUnwritten);
+        site_.control.set_problem(Topic::fence, kFenceIsUnwritten);
         return Error{written.error().code, written.error().message + "; " + kFenceIsUnwritten};
     }
     forget_unwritten_fence();
@@ -272,7 +272,7 @@ void RoleChange::await_capture() {
 
 void RoleChange::forget_unwritten_fence() {
     unwritten_fence_.reset();
-    if (site_.control.problem() == kFenceIsUnwritten) site_.control.set_problem("");
+    site_.control.set_problem(Topic::fence, "");
 }
 
 bool RoleChange::is_fenced() const {
@@ -381,8 +381,9 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
     if (std::exchange(demotion_logged_, error.message) != error.message) {
         note(NoteLevel::error, "cannot become a replica yet", {{"reason", error.message}});
     }
-    site_.control.set_problem("it is to become a replica (" + why + "), but " + error.message +
-                              (is_missing_or_empty(site_.layout.db) ? "; restart its daemon" : ""));
+    site_.control.set_problem(
+        Topic::demotion, "it is to become a replica (" + why + "), but " + error.message +
+                             (is_missing_or_empty(site_.layout.db) ? "; restart its daemon" : ""));
     role_.end_daemon_without_role(error);
 }
 
@@ -424,15 +425,12 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
         const CapturedPoint captured = site_.control.captured();
         if (settled && captured.change == visible &&
             role_.engine()->log_end().position == captured.position) {
-            capture_problem_.clear();
             return ok_status();
         }
         if (boot_now() >= give_up) {
-            // This error replaces the engine's problem in the status, so the next try must not
-            // quote it.
-            if (site_.control->problem_topic == Topic::capture)
-                capture_problem_ = ": " + site_.control.problem();
-            return Error{Errc::busy, "the last commit is not in its log yet" + capture_problem_};
+            const std::string cause = site_.control.problem(Topic::capture);
+            return Error{Errc::busy, "the last commit is not in its log yet" +
+                                         (cause.empty() ? "" : ": " + cause)};
         }
         site_.control.wake_engine(true);
         pause_for(kCapturePoll);

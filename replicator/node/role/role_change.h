@@ -103,7 +103,6 @@ class RoleChange {
     bool demotion_due_ = false;
     std::string demotion_logged_;  // why the demotion is still due
     std::string fence_logged_;     // why the fence of a moved primary stays
-    std::string capture_problem_;  // see all_is_captured()
 };
 
 }  // namespace tanist

@@ -18,7 +18,8 @@ void RoleChange::save_diverged(const Divergence& found) {
     if (saved) return;
     note(NoteLevel::error, "diverged commits are not saved, so nothing is replaced",
          {{"reason", saved.error().message}});
-    site_.control.set_problem("diverged commits cannot be saved: " + saved.error().message);
+    site_.control.set_problem(Topic::sync,
+                              "diverged commits cannot be saved: " + saved.error().message);
 }
 
 Result<std::unique_ptr<Log>> RoleChange::open_log() const {

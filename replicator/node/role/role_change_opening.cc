@@ -71,12 +71,9 @@ bool RoleChange::is_opening() const {
 // The engine runs meanwhile, so this node answers members and hears of epochs like any primary.
 void RoleChange::continue_opening() {
     const Status opened = is_opening() ? open_gate(std::nullopt) : ok_status();
-    const std::string shown = site_.control.problem();
-    if (opened && shown.starts_with(kCannotOpen)) site_.control.set_problem("");
-    if (opened || !shown.empty()) return;
-    const std::string problem = kCannotOpen + opened.error().message;
-    note(NoteLevel::error, problem);
-    site_.control.set_problem(problem);
+    const std::string problem = opened ? "" : kCannotOpen + opened.error().message;
+    if (!opened && site_.control.problem(Topic::opening).empty()) note(NoteLevel::error, problem);
+    site_.control.set_problem(Topic::opening, problem);
 }
 
 }  // namespace tanist

@@ -186,7 +186,7 @@ void Capturer::State::resume_from_change() {
     const bool wal_is_stale = restored_at.frames > 0 && wal_extent() == restored_at;
     file_change = wal_is_stale ? FileChange::restored : FileChange::unknown;
     if (wal_is_stale || found == FileChange::restored)
-        control.set_notice(kRestoredInUse, Topic::restore);
+        control.set_notice(Topic::restore, kRestoredInUse);
     if (!wal_is_stale) gap_due = kFileChanged;
 }
 
@@ -209,7 +209,7 @@ FileChange Capturer::State::check_file(bool in_use) {
             end != file_checked_at &&
             options.overwrites->wal_is_newer(handle.path(), file_checked_ns, in_use);
         record_change(found, is_joined ? WalExtent{} : end);
-        if (end.frames > 0) control.set_notice(kRestoredInUse, Topic::restore);
+        if (end.frames > 0) control.set_notice(Topic::restore, kRestoredInUse);
         file_seen.reset();
     } else if (found == FileChange::unknown && file_change == FileChange::none) {
         record_change(found, {});

@@ -72,7 +72,7 @@ TEST_CASE_FIXTURE(QuickTrio, "clone: the clone of a primary takes no write of an
     SUBCASE("in the same boot") {}
     SUBCASE("after a boot") { boot(); }
     SUBCASE("with a problem of the original") {
-        Control::open(layout.control(), false, false)->set_problem("it had one");
+        Control::open(layout.control(), false, false)->set_problem(Topic::other, "it had one");
     }
     SUBCASE("after a boot, if commits have waited") { boot(), write_text(layout.waited(), ""); }
     SUBCASE("with an engine on a thread") { options.parameters += "&ship=thread"; }

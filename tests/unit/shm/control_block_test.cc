@@ -135,10 +135,30 @@ TEST_CASE("control: waiting for capture ends when it moves") {
 TEST_CASE("control: texts are cut to their field and end with a zero") {
     TempDir dir;
     Control engine = made(dir.path("control"), false);
-    engine.set_problem(std::string(1000, 'x'));
+    engine.set_problem(Topic::log, std::string(1000, 'x'));
     CHECK(engine.problem() == std::string(255, 'x'));
-    engine.set_problem("the disk is full");
+    engine.set_problem(Topic::log, "the disk is full");
     CHECK(engine.problem() == "the disk is full");
+}
+
+TEST_CASE("control: the capture's problem goes first, and one that does not fit returns after it") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    made(dir.path("control"), false).set_problem(Topic::member_list, std::string(250, 'x'));
+    engine.set_problem(Topic::capture, "full"), engine.set_problem(Topic::vote, "no ballot");
+    CHECK(engine.problem() == "full; also: no ballot; and more");
+    CHECK(engine->problem_topic == Topic::capture);
+    engine.set_problem(Topic::capture, ""), engine.set_problem(Topic::vote, "");
+    CHECK(engine.problem() == std::string(250, 'x'));
+}
+
+TEST_CASE("control: no problem returns after another process has cleared the text") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    engine.set_problem(Topic::capture, "full");
+    engine->problem[0] = 0;
+    engine.set_problem(Topic::vote, "no ballot");
+    CHECK(engine.problem() == "no ballot");
 }
 
 TEST_CASE("control: a peer's report is read when its interrupted writer goes on") {

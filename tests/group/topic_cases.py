@@ -1,0 +1,87 @@
+"""A problem or notice lasts as long as its cause, whatever else fails or recovers meanwhile."""
+import resource
+
+from groups import *
+from handover_cases import two_nodes
+from role_answer_cases import three_voters
+from sync_cases import A, B, start
+
+
+def cause(lab, node, words, begin, end, field='problems'):
+    return lambda: words in str(lab.must('status', node)[field]), begin, end
+
+
+def overlap(*causes):
+    """Both causes begin in either order, and end in either order."""
+    for begins, ends in itertools.product((causes, causes[::-1]), repeat=2):
+        for is_shown, begin, _ in begins:
+            begin(), eventually(is_shown, 'it is shown')
+        for index, (is_shown, _, end) in enumerate(ends):
+            eventually(lambda: all(one[0]() for one in ends[index:]), 'each present cause is shown')
+            end(), eventually(lambda: not is_shown(), 'it is withdrawn')
+
+
+def locked_replica(lab):
+    held = contextlib.ExitStack()
+    return cause(lab, B, 'lock', lambda: (held.enter_context(lab.write_lock(B)), insert(lab.connect(A), 2)), held.close)
+
+
+@case
+def the_problems_of_ballot_and_database_are_independent(lab):
+    two_nodes(lab, CALL_FAILS='fails')
+    spoil = lambda: (os.symlink('0 open:*/b/*/ballot', 'fails'), lab.tanist('switchover', A, '--dry-run'))
+    overlap(locked_replica(lab), cause(lab, B, 'does not vote', spoil, lambda: os.remove('fails')))
+    assert not lab.problems(B)
+
+
+@case
+def the_problems_of_member_list_and_database_are_independent(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), (names := iter('cdef'))
+    spoil = lambda: (os.symlink('/b/*/members.new-*', 'fails'), lab.add(A, next(names)))
+    overlap(locked_replica(lab), cause(lab, B, 'list is not stored', spoil, lambda: os.remove('fails')))
+    assert not lab.problems(B)
+
+
+@case
+def the_problem_of_an_unwritten_fence_outlasts_that_of_the_capture(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), (db := lab.connect(A)), resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (5000, -1))
+    eventually(lambda: insert(db, 2) or '/log/' in lab.problems(A))
+    os.symlink('/node.new-*', 'fails'), lab.tanist('fence', A)
+    assert '/log/' in lab.problems(A) and 'a fence could not' in lab.problems(A)
+    resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (-1, -1)), eventually(lambda: '/log/' not in lab.problems(A))
+    assert 'a fence could not' in lab.problems(A)
+
+
+@case
+def the_problem_of_a_failed_election_ends_when_its_node_follows(lab):
+    three_voters(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/node.new-*', 'fails'), beside(lab.tanist, 'switchover', 'a', '--to', 'b')
+    eventually(lambda: 'it was elected, but' in lab.problems('b')), os.remove('fails')
+    lab.streams(lab.leader(), 2), eventually(lambda: not lab.problems('b'))
+
+
+@case
+def the_problem_of_an_unwritten_epoch_ends_with_its_write(lab):
+    three_voters(lab, SYNCS_FAIL='fails'), os.symlink('/c/*/node.new-*', 'fails'), lab.must('switchover', 'a', '--to', 'b')
+    eventually(lambda: 'node.new' in lab.problems('c')), os.remove('fails')
+    lab.streams('b', 2), eventually(lambda: not lab.problems('c'))
+
+
+@case
+def the_problem_of_a_sync_ends_if_no_sync_is_needed_any_more(lab):
+    two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 open:*/b/*/led', 'fails'), beside(lab.tanist, 'resync', A, 'b')
+    eventually(lambda: 'no sync can begin' in lab.problems(B)), lab.kill('a'), start(lab, 'a')
+    insert(lab.waiting(A), 2), eventually(lambda: not lab.problems(B))
+
+
+@case
+def the_problem_of_a_member_list_ends_if_a_command_writes_it(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/members.new-*', 'fails'), lab.must('switchover', A)
+    eventually(lambda: 'list is not stored' in lab.problems(B)), lab.add(B, 'c'), os.remove('fails')
+    eventually(lambda: not lab.problems(B))
+
+
+@case
+def the_notice_of_an_event_hides_no_later_failure(lab):
+    create(A, journal='delete'), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('keep_removed = "1s"')
+    start(lab, 'a'), os.makedirs(A + '-tanist/removed/1-y.db/obstacle')
+    eventually(lambda: all(words in lab.must('status', A)['notice'] for words in ('switched to WAL', '1-y.db')))
