@@ -505,8 +505,7 @@ void Handover::await_successor() {
 void Handover::on(failover::action::Drain&) {
     // If the order's host has stopped, no Resume would let the writers go on.
     if (elections_.host()->view().leader != failover::LeaderPhase::draining) return;
-    const Status drained = change_.drain(elections_.host()->list().config.timing.drain,
-                                         pending_ ? pending_->checked : boot_now());
+    const Status drained = change_.drain(elections_.host()->list().config.timing.drain);
     if (drained) return elections_.host()->post(failover::event::Drained{});
     note(NoteLevel::warning, "writers did not rest", {{"reason", drained.error().message}});
     if (pending_) pending_->undrained = drained.error().message;

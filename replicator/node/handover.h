@@ -48,7 +48,6 @@ class Handover {
         bool unheard = false;     // promote: members that answered the plan gave no vote
         bool log_counts = false;  // recover: as in failover::OperatorWord
         Instant polls_at{0};      // switchover: when to ask the elected node; zero: not elected yet
-        Instant checked{0};       // switchover: when the successor was found ready
         Instant began{0};
         Instant give_up{0};
 

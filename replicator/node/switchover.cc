@@ -149,7 +149,6 @@ Status Handover::begin_switchover(PendingCommand& begun) {
         role_.engine()->await_archive(kArchivePatience);
         TANIST_TRY(check_successor(begun, target));
     }
-    begun.checked = boot_now();
     const PeerReport report = site_.control.peer_at(target.endpoint).value_or(PeerReport{});
     TANIST_TRY(role_.engine()->may_drain_files());
     const Position position = site_.control.captured().position;

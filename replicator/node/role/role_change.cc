@@ -24,7 +24,6 @@ constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
-constexpr Nanos kSuccessorCheckLasts = 250ms;
 constexpr Nanos kRoleChangePoll = 1ms;
 constexpr Nanos kCapturePoll = 100us;  // writers wait meanwhile
 
@@ -387,7 +386,7 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
     role_.end_daemon_without_role(error);
 }
 
-Status RoleChange::drain(Nanos patience, Instant successor_checked) {
+Status RoleChange::drain(Nanos patience) {
     if (!role_.engine()) return refused("this node is no primary");
     const Instant give_up = boot_now() + patience;
     // A complete fence has packed the files, and has made the pack read-only.
@@ -396,10 +395,9 @@ Status RoleChange::drain(Nanos patience, Instant successor_checked) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    // The successor may have been held or stopped meanwhile, and no election would replace it. It
-    // must apply the whole log before the release, so a new record checks it again.
-    if (boot_now() - successor_checked >= kSuccessorCheckLasts && !is_fenced() &&
-        !site_.host.epoch_guard().votes())
+    // The successor may be held or stopped by now, or have a failed disk. No election would replace
+    // it. It must sync and apply the whole log before the release, so a new record tests it.
+    if (!is_fenced() && !site_.host.epoch_guard().votes())
         TANIST_TRY(extend_log(*role_.engine(), give_up));
     TANIST_TRY(role_.engine()->sync_log());
     await_confirmations(site_.control, (give_up - boot_now()) / 2);

@@ -65,7 +65,7 @@ class RoleChange {
 
     // Stops new writers until resume() or give_way(). Success: every visible commit is in the log
     // and synced.
-    Status drain(Nanos patience, Instant successor_checked);
+    Status drain(Nanos patience);
     void resume();
 
   private:
