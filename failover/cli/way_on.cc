@@ -38,11 +38,17 @@ bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
            });
 }
 
+// If the last primary answers as a replica, its successor has not begun, and may fail again.
+bool has_handed_over(const PolledStatus& node) {
+    return !node.votes && node.role == "replica" && node.key == node.primary_key;
+}
+
 // The order is total, so every node chooses the same one.
 const Asked* best_of(const std::vector<Asked>& answering) {
     const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
-                          knows_members(node, answering), !node.said.late, !node.said.suspect);
+                          knows_members(node, answering), !node.said.late, !node.said.suspect,
+                          has_handed_over(node.said));
     };
     return &*std::min_element(answering.begin(), answering.end(),
                               [&](const auto& a, const auto& b) {
