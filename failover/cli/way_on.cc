@@ -307,9 +307,12 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         return cut;
     if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, answers);
     // A primary that does not listen cannot be asked.
-    if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {
-        chosen["why"] = "the primary is not heard; start it, or if it is lost";
-    }
+    const auto is_primary = [&](const Asked& node) {
+        return node.said.key == self.said.primary_key;
+    };
+    if (chosen.is_object() && !self.said.votes && missing.empty() &&
+        std::ranges::none_of(answering, is_primary))
+        chosen["why"] = "the primary is not heard; start it; if it is lost, " + text(chosen, "why");
     return chosen;
 }
 

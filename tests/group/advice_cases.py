@@ -28,3 +28,20 @@ def the_way_on_avoids_a_successor_that_cannot_write_its_node_file(lab):
     os.symlink('/b/*/node.new-*', 'fails'), lab.tanist('switchover', A, '--to', 'b')
     command, = {way_on(lab, path)['command'] for path in (A, B, C)}
     lab.must(*(words := shlex.split(command))[1:], '--yes'), insert(lab.waiting(words[2]), 2), shows(C, 0, 1, 2)
+
+
+@case
+def the_way_on_starts_no_primary_if_all_members_are_replicas(lab):
+    two_nodes(lab, SYNCS_HANG='slow')
+    with slow_sync('/a/*/node.new-*', lambda: beside(lab.tanist, 'switchover', A)):
+        lab.kill('b')
+    eventually(lambda: lab.must('status', A)['role'] == 'replica'), lab.stop('a'), start(lab, 'a'), start(lab, 'b')
+    eventually(lambda: way_on(lab, B)['why'] == 'no node takes writes')
+    assert 'tanist status' in str(lab.tanist('doctor', B))
+
+
+@case
+def the_way_on_names_the_risk_of_force_if_the_primary_does_not_listen(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b'), (primary := lab.daemon(A)), insert(lab.waiting(A), 2)
+    eventually(lambda: len(lab.must('status', B)['members']) == 2), primary.kill(), lab.stop('b'), start(lab, 'b')
+    assert '--force' in (way := way_on(lab, B))['command'] and 'at the risk' in way['why'] and 'start it' in way['why']

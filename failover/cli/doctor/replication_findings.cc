@@ -76,7 +76,9 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
         findings.fails(check, problem, "");
     }
     if (text(status, "link") == "waiting" && flag(at(status, "engine"), "alive"))
-        findings.warns(check, "no primary is connected", "run `tanist doctor` on the primary");
+        findings.warns(check, "no primary is connected",
+                       "run `tanist doctor` on the primary; if there is none, see: tanist status " +
+                           layout.argument());
     if (std::string notice = text(status, "notice"); !notice.empty()) {
         findings.warns(check, notice, "check that this is intended");
     }
