@@ -4,7 +4,6 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/led.h"
-#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
@@ -186,17 +185,6 @@ Status RoleChange::finish_opening() {
     hold.reset();
     if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
     return open_gate(std::nullopt);
-}
-
-// The endpoint is only a hint for people and programs, so writers do not wait for its syncs.
-Status RoleChange::open_gate(std::optional<WriteHold> hold) {
-    NodeFile next = role_.file();
-    next.mark_pending = false;
-    TANIST_TRY(role_.write(next));
-    role_.show(Role::primary);
-    hold.reset();
-    keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
-    return ok_status();
 }
 
 // -- fence

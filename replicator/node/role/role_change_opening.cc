@@ -1,4 +1,5 @@
 // The last steps before this node takes writes, and the check that no other one was promoted.
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/node/role/role_change.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -58,6 +59,17 @@ Result<WriteHold> RoleChange::hold_to_open(const Opening& opening, Nanos patienc
     auto hold = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(refuse_successor(opening));
     return hold;
+}
+
+// The endpoint is only a hint for people and programs, so writers do not wait for its syncs.
+Status RoleChange::open_gate(std::optional<WriteHold> hold) {
+    NodeFile next = role_.file();
+    next.mark_pending = false;
+    TANIST_TRY(role_.write(next));
+    role_.show(Role::primary);
+    hold.reset();
+    keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
+    return ok_status();
 }
 
 // A fence or a demotion shows its role first, so it ends the opening even if its own write fails.
