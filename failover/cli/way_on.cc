@@ -48,7 +48,7 @@ const Asked* best_of(const std::vector<Asked>& answering) {
     const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
                           knows_members(node, answering), !node.said.late, !node.said.suspect,
-                          has_handed_over(node.said));
+                          !node.said.superseded, has_handed_over(node.said));
     };
     return &*std::min_element(answering.begin(), answering.end(),
                               [&](const auto& a, const auto& b) {
@@ -288,7 +288,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
             return rejoin;
         if (Json tell = way_to_get_address(keys, self, listens, node); tell.is_object())
             return tell;
-        if (node.said.role == "fenced" && !node.said.votes &&
+        if (node.said.role == "fenced" && !node.said.votes && !node.said.superseded &&
             node.said.log_end >= best_of(answering)->said.log_end)
             return way(node.said.suspect ? "start the replicas, or to set their commits aside"
                                          : "the primary is fenced",

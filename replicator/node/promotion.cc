@@ -7,6 +7,7 @@
 #include "replicator/members/removal.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
+#include "replicator/status/advice.h"
 #include "replicator/status/differences.h"
 #include "replicator/status/status.h"
 
@@ -311,6 +312,7 @@ PromotionPlan Handover::plan_promotion() {
     }
     const bool leads = host->manual() ? role_.replica() == nullptr : may_write(host->view());
     if (leads) plan.impossible = site_.layout.db + " is the primary already";
+    if (leads && change_.is_superseded()) plan.impossible = superseded_advice(site_.layout);
     if (leads && change_.is_fenced_by_operator())
         plan.impossible +=
             ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();

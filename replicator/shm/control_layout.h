@@ -486,6 +486,8 @@ struct ControlBlock {
     // Of a fenced node whose daemon runs. 1: programs without the extension can still write.
     std::atomic<uint32_t> fence_lacks_mark;
     std::atomic<int64_t> polls_paid_ns;  // VFS, boot clock; see poll_budget.h
+    // The running daemon must follow this epoch. The node file lacks it if its write has failed.
+    std::atomic<uint64_t> superseded_by;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -14,6 +14,22 @@ std::string start_command(const Layout& layout, Role role) {
            (needs_service(layout, role) ? " --listen ENDPOINT" : "");
 }
 
+std::string stopped_advice(const Layout& layout, Role role) {
+    if (needs_service(layout, role)) {
+        return std::string("no tanistd runs for this ") +
+               (role == Role::replica ? "replica" : "voter") + "; start `" +
+               start_command(layout, role) + "`";
+    }
+    if (role == Role::fenced) {
+        return "this node is fenced, and no engine runs; to follow a new primary, start `" +
+               start_command(layout, Role::replica) + "`, or if there is none: tanist unfence " +
+               layout.argument();
+    }
+    return "the engine does not run, so nothing is shipped; the next commit through the extension "
+           "starts it, and so does `tanistd --engine --db " +
+           layout.argument() + "`";
+}
+
 std::string restart_advice(const Control& control, const Layout& layout) {
     const bool may_hand_over = static_cast<Role>(control->role.load()) == Role::primary &&
                                !control->rule_follows_files.load() && read_own_address(layout);
@@ -34,6 +50,12 @@ std::string fence_advice(const Control& control, const Layout& layout) {
     }
     return "fenced: every write is refused; `tanist unfence " + layout.argument() +
            "` restores it, when this node is still the rightful primary";
+}
+
+std::string superseded_advice(const Layout& layout) {
+    return "the epoch of " + layout.named() +
+           " has ended, and it becomes a replica; if that lasts, mend the problem that its status "
+           "names";
 }
 
 }  // namespace tanist

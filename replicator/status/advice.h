@@ -12,9 +12,13 @@ namespace tanist {
 bool needs_service(const Layout& layout, Role role);
 // "tanistd --db app.db", with the options that the role needs.
 std::string start_command(const Layout& layout, Role role);
+// The problem of a node whose engine or daemon does not run.
+std::string stopped_advice(const Layout& layout, Role role);
 // "restart process 12". If the stop may hand the primary's role over, it also names `tanist pause`.
 std::string restart_advice(const Control& control, const Layout& layout);
 // What a fence refuses, and how to end or complete it.
 std::string fence_advice(const Control& control, const Layout& layout);
+// For a former primary that is no replica yet. No command lets it write.
+std::string superseded_advice(const Layout& layout);
 
 }  // namespace tanist

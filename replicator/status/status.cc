@@ -278,22 +278,6 @@ uint32_t engine_process(const Layout& layout) {
     return static_cast<uint32_t>(std::atoi(std::string(text->begin(), text->end()).c_str()));
 }
 
-std::string no_engine(const Layout& layout, Role role) {
-    if (needs_service(layout, role)) {
-        return std::string("no tanistd runs for this ") +
-               (role == Role::replica ? "replica" : "voter") + "; start `" +
-               start_command(layout, role) + "`";
-    }
-    if (role == Role::fenced) {
-        return "this node is fenced, and no engine runs; to follow a new primary, start `" +
-               start_command(layout, Role::replica) + "`, or if there is none: tanist unfence " +
-               layout.argument();
-    }
-    return "the engine does not run, so nothing is shipped; the next commit through the extension "
-           "starts it, and so does `tanistd --engine --db " +
-           layout.argument() + "`";
-}
-
 // Converts an end time on the boot clock to remaining seconds; null if it is over or unset.
 Json seconds_left(const Json& json, const char* key, Instant now) {
     const int64_t until_ns = json.value(key, int64_t{0});
@@ -441,7 +425,9 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     const bool is_closed = json["lease"].is_null() ? lease_gate(*control, now) != LeaseGate::open
                                                    : Role(control->role.load()) != role;
     if (role == Role::primary && is_closed) json["lease"] = 0.0;
-    if (role == Role::fenced && (!json.contains("set_back") || control->fence_lacks_mark != 0))
+    if (role == Role::fenced && json.contains("superseded_by"))
+        add_problem(json, "fenced", superseded_advice(layout));
+    else if (role == Role::fenced && (!json.contains("set_back") || control->fence_lacks_mark != 0))
         add_problem(json, "fenced", fence_advice(control, layout));
     add_problem(json, "archive", why_unarchived(control, layout, role));
     add_problem(json, "settings", why_rule_is_old(control, layout, role));
@@ -501,8 +487,9 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         if (role == Role::replica && silence.empty())
             add_problem(json, "stalled", why_stalled(control));
     } else {
-        add_problem(json, "stopped",
-                    no_engine(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
+        add_problem(
+            json, "stopped",
+            stopped_advice(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
     }
     // This node's own difference goes first, because a resync would spread its damage.
     add_problem(json, "differs", why_node_differs(layout, role));
@@ -543,7 +530,7 @@ Json status_document(const Layout& layout) {
               {"problems", Json::object()},
               {"notice", ""},
               {"failover", nullptr}};
-    const Result<NodeFile> node = read_node_file(layout.node());
+    Result<NodeFile> node = read_node_file(layout.node());
     if (node) {
         json["role"] = to_string(node->role);
         json["epoch"] = node->epoch.value;
@@ -554,6 +541,12 @@ Json status_document(const Layout& layout) {
     add_problem(json, "directory", node ? describe_copy(layout, *node) : node.error().message);
     if (json["problem"] != "") return json;
     add_problem(json, "removed", why_removed(layout));
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    const bool leads = node->role == Role::primary || node->role == Role::fenced;
+    if (leads && control && Epoch((*control)->superseded_by) > node->epoch) {
+        node->superseded_by = Epoch((*control)->superseded_by);
+        json["role"] = to_string(node->role = Role::fenced);
+    }
     if (node->superseded_by.value != 0) json["superseded_by"] = node->superseded_by.value;
     if (node->behind) {
         json["set_back"] = true;
@@ -563,15 +556,13 @@ Json status_document(const Layout& layout) {
             "them, run `tanist promote` on that replica; to set them aside: tanist unfence " +
                 layout.argument());
     }
-    const Result<Control> control = Control::open(layout.control(), false, false);
     if (control) {
         add_live(json, *control, layout, node->role);
     } else {
         const bool absent = control.error().code == Errc::not_found;
         add_problem(json, "stopped",
-                    absent ? no_engine(layout, node->role) : control.error().message);
+                    absent ? stopped_advice(layout, node->role) : control.error().message);
     }
-    const bool leads = node->role == Role::primary || node->role == Role::fenced;
     if (leads && !layout.is_group() && is_missing_or_empty(layout.db)) {
         add_problem(json, "directory",
                     layout.db +

@@ -45,3 +45,32 @@ def the_way_on_names_the_risk_of_force_if_the_primary_does_not_listen(lab):
     create(A, 1), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b'), (primary := lab.daemon(A)), insert(lab.waiting(A), 2)
     eventually(lambda: len(lab.must('status', B)['members']) == 2), primary.kill(), lab.stop('b'), start(lab, 'b')
     assert '--force' in (way := way_on(lab, B))['command'] and 'at the risk' in way['why'] and 'start it' in way['why']
+
+
+def supersede_a_without_its_node_file(lab):
+    os.symlink('/a/*/node.new-*', 'fails'), lab.nodes['a'].send_signal(signal.SIGSTOP)
+    lab.must('promote', B, '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'), lab.nodes['a'].send_signal(signal.SIGCONT)
+    eventually(lambda: 'is to become a replica' in lab.problems(A))
+
+
+@case
+def a_superseded_primary_that_cannot_write_its_node_file_shows_no_primary(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), supersede_a_without_its_node_file(lab)
+    assert (status := lab.must('status', A))['role'] == 'fenced' and not status['way_on']
+    lab.kill('b'), os.remove('fails'), eventually(lambda: lab.must('status', A)['role'] == 'replica')
+
+
+@case
+def a_superseded_primary_neither_advises_nor_takes_unfence(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), lab.must('fence', A), supersede_a_without_its_node_file(lab), lab.kill('b')
+    assert 'unfence' not in str([lab.tanist(command, A) for command in ('status', 'doctor', 'promote')])
+    os.remove('fails')
+    assert lab.tanist('unfence', '--force', A)['error']['code'] == 'refused' and is_read_only(A)
+
+
+@case
+def a_primary_that_has_released_its_epoch_takes_no_unfence(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), (answers := [])
+    with slow_sync('/a/*/node.new-*', lambda: answers.append(beside(lab.tanist, 'switchover', A))):
+        lab.kill('b'), os.symlink('0 open:*/a/*/audit.log', 'fails')
+    assert answers[0].result() and 'unfence' not in lab.problems(A) + str(lab.tanist('unfence', A)['error'])

@@ -11,6 +11,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/status/advice.h"
 
 namespace tanist {
 namespace {
@@ -113,6 +114,7 @@ Status extend_log(Engine& engine, Instant give_up) {
 // -- the start
 
 Status RoleChange::start() {
+    site_.control->superseded_by.store(0);
     if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
     TANIST_TRY(keep_shown_fence(site_, role_));
@@ -144,8 +146,10 @@ Status RoleChange::start() {
 }
 
 void RoleChange::maintain() {
-    if (!site_.host.epoch_guard().votes() && role_.engine())
-        supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
+    if (!site_.host.epoch_guard().votes() && role_.engine()) {
+        const Superseded vote{site_.host.epoch_guard().promised(), "a vote of this node"};
+        supersede(vote.epoch > successor_.epoch ? vote : successor_);
+    }
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
     continue_opening();
@@ -268,11 +272,16 @@ bool RoleChange::is_fenced() const {
 
 bool RoleChange::is_fenced_by_operator() const {
     const NodeFile& node = role_.file();
-    return node.role == Role::fenced && node.superseded_by.value == 0 && !node.behind;
+    return node.role == Role::fenced && !is_superseded() && !node.behind;
+}
+
+bool RoleChange::is_superseded() const {
+    return role_.file().superseded_by.value != 0 || successor_.epoch > role_.file().epoch;
 }
 
 Status RoleChange::unfence(const std::string& who, bool force) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
+    if (is_superseded()) return refused(superseded_advice(site_.layout));
     if (!is_fenced()) return ok_status();
     // A fenced node answers a promotion's plan at once, so no earlier check lasts until the hold.
     const Opening opening{.epoch = role_.file().epoch, .needs_answers = !force};
@@ -329,11 +338,14 @@ Status RoleChange::demote(const Superseded& news) {
     // log.
     const auto shown = static_cast<Role>(site_.control->role.load());
     if (role_.engine() || shown == Role::primary) role_.show(Role::fenced);
-    note(NoteLevel::warning, "superseded: this node becomes a replica",
-         {{"database", site_.layout.db},
-          {"epoch", std::to_string(role_.file().epoch.value)},
-          {"newer", std::to_string(news.epoch.value)},
-          {"by", news.by}});
+    successor_ = news;
+    if (site_.control->superseded_by.exchange(news.epoch.value) != news.epoch.value) {
+        note(NoteLevel::warning, "superseded: this node becomes a replica",
+             {{"database", site_.layout.db},
+              {"epoch", std::to_string(role_.file().epoch.value)},
+              {"newer", std::to_string(news.epoch.value)},
+              {"by", news.by}});
+    }
     TANIST_TRY(give_up(news.epoch));
     if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);
     TANIST_TRY(become_replica(std::nullopt));

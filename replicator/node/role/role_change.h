@@ -37,6 +37,7 @@ class RoleChange {
     Status unfence(const std::string& who, bool force);
     bool is_fenced() const;              // false: unfence() has nothing to do
     bool is_fenced_by_operator() const;  // and no successor is known
+    bool is_superseded() const;          // it must become a replica, and has not yet
 
     // A node of this cluster has a higher epoch. Becomes a replica.
     void supersede(const Superseded& news);
@@ -101,6 +102,7 @@ class RoleChange {
     std::optional<Epoch> unwritten_fence_;
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
     bool demotion_due_ = false;
+    Superseded successor_;  // of the last demote(); it counts while its epoch is the higher one
     std::string demotion_logged_;  // why the demotion is still due
     std::string fence_logged_;     // why the fence of a moved primary stays
 };
