@@ -140,7 +140,11 @@ Status Handover::execute(PendingCommand& begun) {
     }
     if (command.kind == Kind::unfence) {
         begun.result["already"] = !change_.is_fenced();
-        return change_.unfence(command.who, command.force);
+        TANIST_TRY(change_.unfence(command.who, command.force));
+        begun.result["takes_writes"] =
+            static_cast<Role>(site_.control->role.load()) == Role::primary &&
+            lease_gate(*site_.control, boot_now()) == LeaseGate::open;
+        return ok_status();
     }
     const auto fenced = TANIST_TRY(change_.fence(command.who));
     begun.result["already"] = fenced.already;

@@ -74,3 +74,9 @@ def a_primary_that_has_released_its_epoch_takes_no_unfence(lab):
     with slow_sync('/a/*/node.new-*', lambda: answers.append(beside(lab.tanist, 'switchover', A))):
         lab.kill('b'), os.symlink('0 open:*/a/*/audit.log', 'fails')
     assert answers[0].result() and 'unfence' not in lab.problems(A) + str(lab.tanist('unfence', A)['error'])
+
+
+@case
+def unfence_promises_no_writes_without_a_lease(lab):
+    elect(lab, 'abc', 'async'), lab.must('fence', 'a'), lab.kill('b', 'c'), eventually(lambda: not lab.must('status', 'a')['lease'])
+    assert 'takes no writes' in subprocess.check_output([lab.build + '/tanist', 'unfence', 'a'], text=True)

@@ -31,6 +31,13 @@ Exit run(const Options& options, Kind kind, const std::string& done, const std::
                    options.json);
         return kExitFailed;
     }
+    if (at(result, "takes_writes") == false) {
+        return print_done(
+            result,
+            options.target +
+                " is not fenced, but takes no writes just now; `tanist status` says why",
+            options.json);
+    }
     if (flag(result, "manual")) {
         return print_done(
             result,
