@@ -120,6 +120,8 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        " is no primary that takes writes; run this on "
                        "the primary");
     }
+    if (change_.is_opening())
+        return refused(site_.layout.named() + " takes no writes yet; see: tanist status");
     if (!asked.dry_run && keys_may_be_changing(site_.layout, site_.host, elections_.list()))
         return begun.not_yet("the members or their keys have changed a moment ago");
     const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());

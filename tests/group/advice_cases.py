@@ -80,3 +80,9 @@ def a_primary_that_has_released_its_epoch_takes_no_unfence(lab):
 def unfence_promises_no_writes_without_a_lease(lab):
     elect(lab, 'abc', 'async'), lab.must('fence', 'a'), lab.kill('b', 'c'), eventually(lambda: not lab.must('status', 'a')['lease'])
     assert 'takes no writes' in subprocess.check_output([lab.build + '/tanist', 'unfence', 'a'], text=True)
+
+
+@case
+def no_switchover_begins_on_a_primary_that_is_still_opening(lab):
+    two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), fail_last_write_of_b(lab, 'switchover', A)
+    assert 'takes no writes yet' in str(lab.tanist('switchover', B, '--dry-run'))
