@@ -38,6 +38,7 @@ std::string why_no_primary(const Json& status) {
     if (failover.is_object() && text(failover, "gate") != "open") {
         return "its gate is " + text(failover, "gate");
     }
+    if (flag(status, "refuses_writes")) return "its gate is closed";
     // If the file is missing, the next client would make an empty one.
     return text(at(status, "problems"), "directory");
 }

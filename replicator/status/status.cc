@@ -435,6 +435,7 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     add_problem(json, "encryption", why_unsealed(control, layout, role));
     add_problem(json, "failover", text(elections, "problem"));
     if (role != Role::primary) return;
+    if (Role(control->role.load()) != role) json["refuses_writes"] = true;
     add_problem(json, "commits", why_commits_fail(json));
     add_notice(json, describe_bypass(control));
     if (control->paused_in != 0 && control->paused_in == control->epoch &&

@@ -86,3 +86,13 @@ def unfence_promises_no_writes_without_a_lease(lab):
 def no_switchover_begins_on_a_primary_that_is_still_opening(lab):
     two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), fail_last_write_of_b(lab, 'switchover', A)
     assert 'takes no writes yet' in str(lab.tanist('switchover', B, '--dry-run'))
+
+
+@case
+def no_client_is_sent_to_a_primary_whose_fence_is_unwritten(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        create(A), lab.must('init', A), start(lab, 'a', '--http', '127.0.0.1:*')
+    probe = http.client.HTTPConnection(lab.nodes['a'].stdout.readline().split()[-1])
+    answers = lambda code: eventually(lambda: probe.close() or probe.request('GET', '/primary') or probe.getresponse().status == code)
+    os.symlink('/node.new-*', 'fails'), lab.tanist('fence', A), answers(503)
+    os.remove('fails'), lab.must('unfence', A), answers(200)
