@@ -96,3 +96,13 @@ def no_client_is_sent_to_a_primary_whose_fence_is_unwritten(lab):
     answers = lambda code: eventually(lambda: probe.close() or probe.request('GET', '/primary') or probe.getresponse().status == code)
     os.symlink('/node.new-*', 'fails'), lab.tanist('fence', A), answers(503)
     os.remove('fails'), lab.must('unfence', A), answers(200)
+
+
+@case
+def init_does_not_unmark_a_voter_whose_demotion_was_interrupted(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        elect(lab, 'abc', 'durable:1')
+    os.symlink('/a/*/node.new-*', 'fails'), lab.tanist('switchover', 'a'), lab.nodes.pop('a').wait(PATIENCE)
+    said = str(lab.tanist('doctor', 'a'))
+    assert lab.must('init', 'a') and is_read_only(A) and 'tanist init' not in said
+    lab.start('a'), lab.streams(lab.leader(), 2)

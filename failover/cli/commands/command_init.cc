@@ -52,12 +52,14 @@ Status prepare_database(const Options& options, const Layout& layout) {
 }
 
 // A fence writes the role before it takes WRITE for its mark, so the role is read under that lock.
+// A voter that steps down writes the mark first, so only its daemon may remove that.
 Result<bool> unmark_unless_fenced(const Layout& layout) {
     if (!TANIST_TRY(is_marked_read_only(linked_sqlite(), layout.db))) return false;
     WriteHold hold = TANIST_TRY(WriteHold::take(linked_sqlite(), layout.db, kUnmarkPatience));
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node && node.error().code != Errc::not_found) return node.error();
-    if (node && (node->role != Role::primary || node->mark_pending)) return false;
+    if (node && (node->role != Role::primary || node->mark_pending || has_voters(layout)))
+        return false;
     return hold.set_writable(true);
 }
 

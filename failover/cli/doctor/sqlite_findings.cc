@@ -73,6 +73,11 @@ void find_mark(const Layout& layout, Findings& findings) {
     if (node && node->role != Role::primary) return;
     const Result<bool> marked = is_marked_read_only(linked_sqlite(), layout.db);
     if (!marked || !*marked) return;
+    if (node && (node->mark_pending || needs_service(layout, node->role))) {
+        return findings.fails("read-only mark",
+                              "a change of role has not ended, or the file is a copy of a replica",
+                              "start its tanistd, which removes the mark if this node leads");
+    }
     findings.fails("read-only mark",
                    "the database is a copy of a replica or of a fenced one: SQLite refuses "
                    "every write to it",
