@@ -106,3 +106,9 @@ def init_does_not_unmark_a_voter_whose_demotion_was_interrupted(lab):
     said = str(lab.tanist('doctor', 'a'))
     assert lab.must('init', 'a') and is_read_only(A) and 'tanist init' not in said
     lab.start('a'), lab.streams(lab.leader(), 2)
+
+
+@case
+def the_refusal_of_another_cluster_names_no_path_that_the_status_would_cut(lab):
+    create(A), set_up(lab), lab.stop('a'), os.rename(A + '-tanist', 'former'), lab.must('init', A), lab.add(A, 'b'), start(lab, 'a')
+    eventually(lambda: 'remove its -tanist directory, and start it again' in str(lab.must('status', A)['replicas']))
