@@ -567,7 +567,8 @@ Json status_document(const Layout& layout) {
     if (leads && !layout.is_group() && is_missing_or_empty(layout.db)) {
         add_problem(json, "directory",
                     layout.db +
-                        " is missing; restore it or promote a replica, before a program makes an "
+                        " is missing; restore it, or stop tanistd and let a replica take over, "
+                        "before a program makes an "
                         "empty one that the replicas follow");
     }
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
