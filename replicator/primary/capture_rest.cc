@@ -46,6 +46,15 @@ bool is_never_checkpointed(const std::string& db) {
            read_checkpoint_info(start.data()).backfill_attempted == 0;
 }
 
+// "": there is no WAL. A program may make or remove one at any moment, so this tries again.
+Result<std::string> birth_of_wal(const std::string& db) {
+    for (int tries = 0; tries < 3; ++tries) {
+        std::string birth = birth_of(db + "-wal");
+        if (!birth.empty() || !path_exists(db + "-wal")) return birth;
+    }
+    return Error{Errc::io, "cannot identify " + db + "-wal, because statx fails"};
+}
+
 // The first connection builds the wal-index. Meanwhile a second one without a busy timeout gets
 // SQLITE_BUSY, so the engine comes second.
 void let_program_build_index(const std::string& db, const SharedLock& file) {
@@ -76,6 +85,8 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
         view_.lost_sync.store(true);
         return replaced;
     }
+    // After the open, a failure would close the database, and so write a former WAL back.
+    const std::string wal_birth = TANIST_TRY(birth_of_wal(db));
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))
@@ -99,7 +110,8 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .barrier = options_.barrier,
                            .overwrites = overwrites_,
                            .after_boot = options_.after_boot,
-                           .is_pack = options_.layout.is_group()};
+                           .is_pack = options_.layout.is_group(),
+                           .wal_birth = wal_birth};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
     file_lock_.release();
     left_at_ns_ = 0;

@@ -424,3 +424,13 @@ def a_failed_call_begins_no_archive_below_a_mount_point(lab):
     os.symlink('0 statx:*/backup/.', 'fails'), start_failing(lab, 'a'), insert(lab.connect(A), 1)
     eventually(lambda: os.listdir('backup') or 'mount the disk' in lab.problems(A))
     assert not os.listdir('backup')
+
+
+@case
+def a_failed_call_joins_no_former_wal_to_a_restored_file(lab):
+    create(A, 1), shutil.copy(A, 'other'), run('other', 'CREATE VIEW u AS SELECT 1'), set_up(lab)
+    lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), lab.must('verify', A), lab.kill('a')
+    lab.processes[-1].kill(), lab.processes[-1].wait(), shutil.copy('other', A), os.symlink('0 statx:*/x.db-wal', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'statx fails' in lab.refusal('--db', A)
+    start(lab, 'a'), shows(B, 1)

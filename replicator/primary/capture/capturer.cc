@@ -42,7 +42,8 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     state->index = region;
     state->index_inode = inode_at(handle.path() + "-shm");
     state->db_inode = inode_at(handle.path());
-    state->wal_birth = hash64(view_of(birth_of(handle.path() + "-wal")));
+    const std::string birth = birth_of(handle.path() + "-wal");
+    state->wal_birth = hash64(view_of(birth.empty() ? options.wal_birth : birth));
     state->wal_inode = inode_at(handle.path() + "-wal");
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.

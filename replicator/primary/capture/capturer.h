@@ -46,7 +46,8 @@ struct CaptureOptions {
     // Follows the database file, also between two Capturers.
     std::shared_ptr<OverwriteWatch> overwrites = std::make_shared<OverwriteWatch>();
     std::optional<AfterBoot> after_boot = {};
-    bool is_pack = false;  // of a group: only the packer writes it
+    bool is_pack = false;        // of a group: only the packer writes it
+    std::string wal_birth = {};  // from before the open; it counts if the next birth_of() fails
 };
 
 // A change that another program made to the database file without SQLite.
