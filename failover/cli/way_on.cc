@@ -20,6 +20,7 @@ struct Asked {
     bool may_lead = true;
     PolledStatus said;
     bool has_vote = true;
+    bool is_last_primary = false;  // by the member list of this node
 };
 
 // Paths and names come from other nodes, and an operator pastes them into a shell.
@@ -39,8 +40,8 @@ bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
 }
 
 // If the last primary answers as a replica, its successor has not begun, and may fail again.
-bool has_handed_over(const PolledStatus& node) {
-    return !node.votes && node.role == "replica" && node.key == node.primary_key;
+bool has_handed_over(const Asked& node) {
+    return node.is_last_primary && !node.said.votes && node.said.role == "replica";
 }
 
 // The order is total, so every node chooses the same one.
@@ -48,7 +49,7 @@ const Asked* best_of(const std::vector<Asked>& answering) {
     const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
                           knows_members(node, answering), !node.said.late, !node.said.suspect,
-                          !node.said.superseded, has_handed_over(node.said));
+                          !node.said.superseded, has_handed_over(node));
     };
     return &*std::min_element(answering.begin(), answering.end(),
                               [&](const auto& a, const auto& b) {
@@ -277,8 +278,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         }
         const bool may_lead = keys.may_lead(member.key);
         if (reached)
-            answering.push_back(
-                {member.name, may_lead, answers[i], has_vote(failover, answers[i])});
+            answering.push_back({member.name, may_lead, answers[i], has_vote(failover, answers[i]),
+                                 member.holds(keys.author)});
         if (!reached) missing.push_back(member.name);
         if (!reached && is_heard(failover, member.name)) moved = &member;
     }
@@ -307,11 +308,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         return cut;
     if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, answers);
     // A primary that does not listen cannot be asked.
-    const auto is_primary = [&](const Asked& node) {
-        return node.said.key == self.said.primary_key;
-    };
-    if (chosen.is_object() && !self.said.votes && missing.empty() &&
-        std::ranges::none_of(answering, is_primary))
+    if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty() &&
+        std::ranges::none_of(answering, &Asked::is_last_primary))
         chosen["why"] = "the primary is not heard; start it; if it is lost, " + text(chosen, "why");
     return chosen;
 }
@@ -346,6 +344,7 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Result<MemberList> keys = read_member_list(layout);
     if (!identity || !keys) return {};
     Asked self{own_name(layout, identity->key()), keys->may_lead(identity->key()), {}};
+    self.is_last_primary = keys->author == identity->key();
     read_status(json_line(status), Epoch{}, self.said);
     if (self.said.open) return way_of_primary(self);
     const Result<NodeFile> node = read_node_file(layout.node());
