@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/text/json_text.h"
+#include "replicator/base/text/shorten.h"
 #include "replicator/shm/control_layout.h"
 
 namespace tanist {
@@ -273,8 +274,7 @@ std::string failover_status(const FailoverFacts& facts) {
     for (Json& voter : json["voters"]) voter["endpoint"] = "(see the members)";
     json["refusals"].clear();
     // The problem may name each voter.
-    if (const std::string problem = json["problem"]; problem.size() > kShortProblemBytes)
-        json["problem"] = problem.substr(0, kShortProblemBytes) + " ...";
+    json["problem"] = shorten(json["problem"], kShortProblemBytes);
     // Commands find a voter by its name, so names go last.
     for (Json& voter : json["voters"]) {
         if (json_line(json).size() < kFailoverTextBytes) break;

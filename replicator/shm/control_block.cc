@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "replicator/base/text/shorten.h"
 #include "replicator/os/death_notice.h"
 #include "replicator/os/event.h"
 #include "replicator/shm/sequence_word.h"
@@ -12,6 +13,10 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kThreadSilent = std::chrono::seconds(3);
+
+void put_sentence(TextField field, const std::string& sentence) {
+    put_text(field, shorten(sentence, field.size() - 1));
+}
 
 // Stores before this call (SQLite's commit, in its shared memory) become visible before loads after
 // it (wake_mode). The engine does the same in the opposite order.
@@ -406,7 +411,7 @@ void Control::set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& 
     put(slot.lost, report->lost);
     put(slot.due_ns, report->due.ns);
     put(slot.settings, report->settings);
-    put_text(slot.failing, report->failing);
+    put_sentence(slot.failing, report->failing);
 }
 
 std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
@@ -458,7 +463,7 @@ void Control::set_peer(size_t index, const PeerReport& report) {
     put(entry.sync_done_bytes, report.sync_done_bytes);
     put(entry.sync_total_bytes, report.sync_total_bytes);
     put_text(entry.endpoint, report.endpoint);
-    put_text(entry.reason, report.reason);
+    put_sentence(entry.reason, report.reason);
     put(block_->peer_is_held[index], uint8_t{report.held});
 }
 

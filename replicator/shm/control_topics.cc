@@ -3,6 +3,7 @@
 #include <map>
 #include <mutex>
 
+#include "replicator/base/text/shorten.h"
 #include "replicator/shm/sequence_word.h"
 
 namespace tanist {
@@ -29,8 +30,8 @@ std::pair<Topic, std::string> join_sentences(const Sentences& sentences, size_t 
         if (fits) text = longer;
         has_more |= !fits;
     }
-    if (has_more) text += kMore;
-    return {all[0].first, text.substr(0, bytes_max)};
+    const std::string_view end = has_more ? kMore : "";
+    return {all[0].first, shorten(text, bytes_max - end.size()).append(end)};
 }
 
 // A view of one text. The Control owns the fields.

@@ -85,3 +85,13 @@ def the_notice_of_an_event_hides_no_later_failure(lab):
     create(A, journal='delete'), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('keep_removed = "1s"')
     start(lab, 'a'), os.makedirs(A + '-tanist/removed/1-y.db/obstacle')
     eventually(lambda: all(words in lab.must('status', A)['notice'] for words in ('switched to WAL', '1-y.db')))
+
+
+@case
+def a_notice_keeps_its_remedy_behind_a_long_path(lab):
+    os.makedirs(deep := 'v' * 200 + '/b'), create(A), lab.must('init', A), lab.serve('b', '--db', db := deep + '/x.db')
+    lab.add(A, 'b'), start(lab, 'a'), shows(db)
+    with stock(db) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), os.remove(db)
+        eventually(lambda: lab.must('status', db)['notice'])
+        assert 'restart its readers' in (said := lab.must('status', db)['notice']), said

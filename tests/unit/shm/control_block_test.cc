@@ -136,7 +136,7 @@ TEST_CASE("control: texts are cut to their field and end with a zero") {
     TempDir dir;
     Control engine = made(dir.path("control"), false);
     engine.set_problem(Topic::log, std::string(1000, 'x'));
-    CHECK(engine.problem() == std::string(255, 'x'));
+    CHECK(engine.problem() == std::string(252, 'x') + "...");
     engine.set_problem(Topic::log, "the disk is full");
     CHECK(engine.problem() == "the disk is full");
 }
