@@ -256,7 +256,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     shared_.control->sync_total_bytes.store(0);
     const Result<std::string> happened = applier_ ? std::string() : open_installed();
     if (!happened) {
-        shared_.control.set_problem(Topic::sync, happened.error().message);
+        shared_.control.set_problem(Topic::database, happened.error().message);
         return need_sync(happened.error().message);
     }
     shared_.installing.store(false);

@@ -232,7 +232,7 @@ void LogWriter::keep_sync_log() {
         shared_.control.set_problem(Topic::sync, "the log of a sync: " + kept.error().message);
         return;
     }
-    shared_.control.set_problem(Topic::log, "");
+    for (const Topic topic : {Topic::log, Topic::retention}) shared_.control.set_problem(topic, "");
     shared_.to_apply.put(apply_command::SyncLogKept{});
     to_net_.push_back(receiver_event::SyncLogKept{});
 }

@@ -232,15 +232,15 @@ enum class Topic : uint32_t {
     vote = 7,         // the ballot is usable, or a host starts
     fence = 8,        // a fence or its end is written
     opening = 9,      // the gate opens, or need not open any more
-    demotion = 10,    // only the next role
+    demotion = 10,    // this node is elected again
     node_file = 11,   // the replica writes that file
     key = 12,         // the next change of key works
     log = 13,         // the replica stores a record, begins its log, or keeps that of a sync
-    sync = 14,        // a sync is installed, or a record comes without one; the release of a hold
-    database = 15,    // a sync is installed
+    database = 14,    // a sync is installed
+    sync = 15,        // a sync is installed, or a record comes without one; the release of a hold
     apply = 16,       // all due records are applied, or a sync is installed
     checkpoint = 17,  // a checkpoint works, or a sync is installed
-    retention = 18,   // the replica drops a later segment
+    retention = 18,   // the replica drops a later segment, or keeps the log of a sync
     election = 19,    // this node leads, or hears a primary
     // Notices.
     restore = 2,          // the former WAL is gone

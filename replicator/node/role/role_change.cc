@@ -557,6 +557,7 @@ Status RoleChange::open_as_primary(const Opening& opening) {
 
 Status RoleChange::remain_primary(Epoch next_epoch) {
     demotion_due_ = false;
+    site_.control.set_problem(Topic::demotion, "");
     // The mark is a commit. Even the hold's connection keeps a former WAL from being set aside.
     TANIST_TRY(role_.engine()->refuse_former_wal());
     std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
