@@ -24,7 +24,9 @@ std::pair<Topic, std::string> join_sentences(const Sentences& sentences, size_t 
     std::string text = all[0].second;
     bool has_more = false;
     for (const auto& one : all) {
-        if (text.find(one.second) != std::string::npos) continue;  // one error may stop two parts
+        // One error may stop two parts. The sentence that quotes the other has the advice.
+        if (one.second.find(text) != std::string::npos) text = one.second;
+        if (text.find(one.second) != std::string::npos) continue;
         const std::string longer = text + "; also: " + one.second;
         const bool fits = longer.size() + kMore.size() <= bytes_max;
         if (fits) text = longer;

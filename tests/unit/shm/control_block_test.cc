@@ -341,3 +341,12 @@ TEST_CASE("control: a low limit of file sizes causes errors, and no signal") {
     ::waitpid(child, &status, 0);
     CHECK(status == 0);
 }
+
+TEST_CASE("control: a problem that quotes another one takes its place") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    engine.set_problem(Topic::capture, "full");
+    engine.set_problem(Topic::demotion, "it cannot follow: full; restart it");
+    CHECK(engine.problem() == "it cannot follow: full; restart it");
+    CHECK(engine->problem_topic == Topic::capture);
+}
