@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "replicator/base/text/shorten.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/shm/sequence_word.h"
 
 namespace tanist {
@@ -65,13 +66,20 @@ class TopicText {
   private:
     using Key = std::pair<Kind, std::string>;
     struct Table {
+        const int process = process_id();
         std::mutex mutex;  // guards `sentences`, and each write of a text
         std::map<Key, Sentences> sentences;
     };
 
     // It is never destroyed, because an engine's thread may run while its application exits.
+    // A child of fork() makes its own, because it may have inherited a locked mutex.
     static Table& table() {
-        static Table* const table = new Table;
+        static std::atomic<Table*> current{nullptr};
+        Table* table = current.load();
+        while (table == nullptr || table->process != process_id()) {
+            auto made = std::make_unique<Table>();
+            if (current.compare_exchange_strong(table, made.get())) table = made.release();
+        }
         return *table;
     }
 
