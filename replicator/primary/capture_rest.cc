@@ -47,7 +47,9 @@ bool is_never_checkpointed(const std::string& db) {
 }
 
 // "": there is no WAL. A program may make or remove one at any moment, so this tries again.
-Result<std::string> birth_of_wal(const std::string& db) {
+// If no birth is recorded, none is needed: a sandbox may always deny statx.
+Result<std::string> birth_of_wal(const std::string& db, uint64_t recorded) {
+    if (recorded == 0 || recorded == hash64({})) return birth_of(db + "-wal");
     for (int tries = 0; tries < 3; ++tries) {
         std::string birth = birth_of(db + "-wal");
         if (!birth.empty() || !path_exists(db + "-wal")) return birth;
@@ -86,7 +88,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
         return replaced;
     }
     // After the open, a failure would close the database, and so write a former WAL back.
-    const std::string wal_birth = TANIST_TRY(birth_of_wal(db));
+    const std::string wal_birth = TANIST_TRY(birth_of_wal(db, control_->primary_file.wal_birth));
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))

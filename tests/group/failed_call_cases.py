@@ -434,3 +434,10 @@ def a_failed_call_joins_no_former_wal_to_a_restored_file(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         assert 'statx fails' in lab.refusal('--db', A)
     start(lab, 'a'), shows(B, 1)
+
+
+@case
+def a_wal_whose_birth_was_never_known_is_captured(lab):
+    create(A), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b'), os.symlink('0 statx:*-wal', 'fails')
+    with stock(A) as db, lab.failing_disk(CALL_FAILS='fails'):
+        insert(db, 1), start(lab, 'a'), insert(db, 2), shows(B, 1, 2)
