@@ -54,8 +54,8 @@ std::string fence_advice(const Control& control, const Layout& layout) {
 
 std::string superseded_advice(const Layout& layout) {
     return "the epoch of " + layout.named() +
-           " has ended, and it becomes a replica; if that lasts, mend the problem that its status "
-           "names";
+           " has ended, and it becomes a replica; until then programs without the extension may "
+           "still write; if that lasts, mend the problem that its status names";
 }
 
 }  // namespace tanist

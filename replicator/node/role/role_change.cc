@@ -483,6 +483,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     next.superseded_by = {};
     next.behind = false;
     TANIST_TRY(role_.write(next));
+    site_.control->superseded_by.store(0);
     static_cast<void>(remove_path(site_.layout.changed()));  // or a later gap removes it
     // Programs read a replica's position at once, and it must cover their commits.
     site_.control->applied_lsn.store(differs ? 0 : end.position.lsn.value);
