@@ -104,7 +104,7 @@ def init_does_not_unmark_a_voter_whose_demotion_was_interrupted(lab):
         elect(lab, 'abc', 'durable:1')
     os.symlink('/a/*/node.new-*', 'fails'), lab.tanist('switchover', 'a'), lab.nodes.pop('a').wait(PATIENCE)
     said = str(lab.tanist('doctor', 'a'))
-    assert lab.must('init', 'a') and is_read_only(A) and 'tanist init' not in said
+    assert 'removes the mark' in str(lab.must('init', 'a')['warnings']) and is_read_only(A) and 'tanist init' not in said
     lab.start('a'), lab.streams(lab.leader(), 2)
 
 

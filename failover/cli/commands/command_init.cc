@@ -120,6 +120,7 @@ Exit run_init(const Options& options) {
     NodeFile node = TANIST_TRY(set_up_primary(layout));
     Findings findings;
     find_files(layout, findings);
+    if (has_voters(layout)) find_mark(layout, findings);
     std::vector<std::string> warnings;
     for (const Finding& finding : findings)
         warnings.push_back(finding.sentence + "; " + finding.remedy);

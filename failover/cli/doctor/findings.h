@@ -39,6 +39,7 @@ struct Findings : std::vector<Finding> {
 // sqlite_findings.cc
 void find_sqlite_version(Findings& findings);
 void find_database(const Layout& layout, Findings& findings);
+void find_mark(const Layout& layout, Findings& findings);
 // file_findings.cc: warnings from the headers of files. Requires: this process has no connection
 // to them, because a close would release its locks.
 void find_files(const Layout& layout, Findings& findings);

@@ -67,6 +67,8 @@ void find_settings_of_database(sqlite3* db, Findings& findings) {
                     "lets an application wait out the engine's short locks");
 }
 
+}  // namespace
+
 // Replicas and a fenced primary have the read-only mark on purpose.
 void find_mark(const Layout& layout, Findings& findings) {
     const Result<NodeFile> node = read_node_file(layout.node());
@@ -74,9 +76,9 @@ void find_mark(const Layout& layout, Findings& findings) {
     const Result<bool> marked = is_marked_read_only(linked_sqlite(), layout.db);
     if (!marked || !*marked) return;
     if (node && (node->mark_pending || needs_service(layout, node->role))) {
-        return findings.fails("read-only mark",
-                              "a change of role has not ended, or the file is a copy of a replica",
-                              "start its tanistd, which removes the mark if this node leads");
+        return findings.fails(
+            "read-only mark", "a change of role has not ended, or the file is a copy of a replica",
+            "start or restart its tanistd, which removes the mark if this node leads");
     }
     findings.fails("read-only mark",
                    "the database is a copy of a replica or of a fenced one: SQLite refuses "
@@ -86,8 +88,6 @@ void find_mark(const Layout& layout, Findings& findings) {
                                "; for a new cluster: ") +
                        "tanist init " + layout.argument());
 }
-
-}  // namespace
 
 void find_sqlite_version(Findings& findings) {
     const int version = linked_sqlite().libversion_number();
