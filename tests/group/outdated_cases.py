@@ -209,7 +209,7 @@ def begin_slow_switchover(lab):
 
 def switch_over_behind_a_late_answer(lab, before_b_applies):
     """The node thread hangs until the first switchover has timed out. Its queue has the second one, and then the answer."""
-    stays_unanswered(first := begin_slow_switchover(lab))  # so its drain appends a record
+    stays_unanswered(first := begin_slow_switchover(lab))
     end = lab.must('status', A)['log']['end']
     with lab.hanging_thread('b', 'apply'):
         os.remove('slow'), eventually(lambda: lab.must('status', A)['log']['end'] > end), os.remove('slow.seen')

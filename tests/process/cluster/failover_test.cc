@@ -388,12 +388,14 @@ TEST_CASE("members: a node that was added by another form of its address knows i
     CHECK(Trio::equal_soon(d, {&trio.a}));
 }
 
-TEST_CASE("switchover: a replica without a record of its own makes no gap as the primary") {
+TEST_CASE("promote: a replica without a record of its own makes no gap as the primary") {
     Trio trio;
-    REQUIRE(eventually([&] { return trio.run("switchover a.db --to b").code == 0; }));
+    REQUIRE(Trio::equal_soon(trio.a, {&trio.b, &trio.c}));
+    trio.a.daemon.kill();
+    REQUIRE(eventually([&] { return trio.run("promote b.db --yes").code == 0; }));
     REQUIRE(eventually([&] { return !std::filesystem::exists(trio.b.db + "-wal"); }));
     REQUIRE(trio.b.writes());
-    REQUIRE(Trio::equal_soon(trio.b, {&trio.a, &trio.c}));
+    REQUIRE(Trio::equal_soon(trio.b, {&trio.c}));
     CHECK(trio.json("status b.db")["rebases"] == 0);
 }
 
