@@ -104,7 +104,8 @@ def add_witness(lab):
 
 def stays_whole_after_an_election(lab, restore_and_elect):
     db = open_on_a_voter(lab)
-    restore_and_elect(), eventually(lambda: 'it was elected, but the database file was replaced' in lab.problems(A))
+    restore_and_elect(), eventually(lambda: 'cannot begin reason="the database file was replaced' in open('a.log').read() and
+                                    'was replaced' in lab.problems(A))
     db.close(), shows(B, 1), eventually(lambda: lab.must('status', A)['lease']), insert(lab.waiting(A), 3), shows(B, 1, 3)
 
 

@@ -7,8 +7,13 @@ from role_answer_cases import three_voters
 from sync_cases import A, B, start
 
 
-def cause(lab, node, words, begin, end, field='problems'):
-    return lambda: words in str(lab.must('status', node)[field]), begin, end
+def names(text, *all_words):
+    """If the folder of the test has a long path, two sentences do not fit."""
+    return sum(words in text for words in all_words) + ('; and more' in text) >= len(all_words)
+
+
+def cause(lab, node, words, begin, end):
+    return lambda: names(lab.problems(node), words), begin, end
 
 
 def overlap(*causes):
@@ -36,8 +41,8 @@ def the_problems_of_ballot_and_database_are_independent(lab):
 
 @case
 def the_problems_of_member_list_and_database_are_independent(lab):
-    two_nodes(lab, SYNCS_FAIL='fails'), (names := iter('cdef'))
-    spoil = lambda: (os.symlink('/b/*/members.new-*', 'fails'), lab.add(A, next(names)))
+    two_nodes(lab, SYNCS_FAIL='fails'), (members := iter('cdef'))
+    spoil = lambda: (os.symlink('/b/*/members.new-*', 'fails'), lab.add(A, next(members)))
     overlap(locked_replica(lab), cause(lab, B, 'list is not stored', spoil, lambda: os.remove('fails')))
     assert not lab.problems(B)
 
@@ -47,7 +52,7 @@ def the_problem_of_an_unwritten_fence_outlasts_that_of_the_capture(lab):
     two_nodes(lab, SYNCS_FAIL='fails'), (db := lab.connect(A)), resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (5000, -1))
     eventually(lambda: insert(db, 2) or '/log/' in lab.problems(A))
     os.symlink('/node.new-*', 'fails'), lab.tanist('fence', A)
-    assert '/log/' in lab.problems(A) and 'a fence could not' in lab.problems(A)
+    assert names(lab.problems(A), '/log/', 'a fence could not')
     resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (-1, -1)), eventually(lambda: '/log/' not in lab.problems(A))
     assert 'a fence could not' in lab.problems(A)
 
@@ -82,9 +87,10 @@ def the_problem_of_a_member_list_ends_if_a_command_writes_it(lab):
 
 @case
 def the_notice_of_an_event_hides_no_later_failure(lab):
-    create(A, journal='delete'), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('keep_removed = "1s"')
+    create(A), lab.must('init', A), run(A, 'PRAGMA journal_mode=delete')
+    open(A + '-tanist/tanist.toml', 'a').write('keep_removed = "1s"')
     start(lab, 'a'), os.makedirs(A + '-tanist/removed/1-y.db/obstacle')
-    eventually(lambda: all(words in lab.must('status', A)['notice'] for words in ('switched to WAL', '1-y.db')))
+    eventually(lambda: names(lab.must('status', A)['notice'], 'switched to WAL', '1-y.db'))
 
 
 @case
