@@ -15,7 +15,7 @@ using Sentences = std::map<Topic, std::string>;
 // Other processes see only the first topic. They act on these, so these go first.
 constexpr std::array kFirstTopics{Topic::start, Topic::capture, Topic::restore, Topic::loss};
 
-// No later sentence is cut, because half a path or command would mislead.
+// A later sentence may shorten the paths. If it would lose words, it is left out.
 std::pair<Topic, std::string> join_sentences(const Sentences& sentences, size_t bytes_max) {
     constexpr std::string_view kMore = "; and more";
     std::vector<std::pair<Topic, std::string>> all(sentences.begin(), sentences.end());
@@ -24,12 +24,12 @@ std::pair<Topic, std::string> join_sentences(const Sentences& sentences, size_t 
     if (all.empty()) return {};
     std::string text = all[0].second;
     bool has_more = false;
-    for (const auto& one : all) {
+    for (const auto& [topic, next] : all) {
         // One error may stop two parts. The sentence that quotes the other has the advice.
-        if (one.second.find(text) != std::string::npos) text = one.second;
-        if (text.find(one.second) != std::string::npos) continue;
-        const std::string longer = text + "; also: " + one.second;
-        const bool fits = longer.size() + kMore.size() <= bytes_max;
+        if (text.find(next) != std::string::npos) continue;
+        const bool quotes = next.find(text) != std::string::npos;
+        const std::string longer = quotes ? next : text + "; also: " + next;
+        const bool fits = !shorten(longer, bytes_max - kMore.size()).ends_with("...");
         if (fits) text = longer;
         has_more |= !fits;
     }

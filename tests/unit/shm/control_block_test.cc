@@ -350,3 +350,11 @@ TEST_CASE("control: a problem that quotes another one takes its place") {
     CHECK(engine.problem() == "it cannot follow: full; restart it");
     CHECK(engine->problem_topic == Topic::capture);
 }
+
+TEST_CASE("control: a long path hides no second problem") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    engine.set_problem(Topic::capture, "/" + std::string(230, 'v') + "/a/x.db is full");
+    engine.set_problem(Topic::vote, "no ballot");
+    CHECK(engine.problem() == ".../a/x.db is full; also: no ballot");
+}
