@@ -219,7 +219,7 @@ void write_to_engine_log(const DatabaseFile& file, const std::string& sentence) 
 }
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
-    sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());
+    log_with_code(SQLITE_NOTICE, sentence);
     if (std::exchange(file.last_logged, sentence) != sentence) write_to_engine_log(file, sentence);
 }
 

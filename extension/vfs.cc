@@ -393,10 +393,14 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
     if (out_flags != nullptr) *out_flags = flags;
     if (db != nullptr && !db->refusal.empty()) return open_refused(file, std::move(db));
     if (db != nullptr && db->is_copy) {
-        sqlite3_log(SQLITE_WARNING,
-                    "tanist: %s was copied here, so nothing in it is obeyed and the database is "
-                    "read-only; to replicate it from here run `tanist init %s`, else remove it",
-                    db->layout.directory.c_str(), db->layout.db.c_str());
+        guarded(SQLITE_OK, [&] {
+            log_with_code(SQLITE_WARNING,
+                          db->layout.directory +
+                              " was copied here, so nothing in it is obeyed and the database is "
+                              "read-only; to replicate it from here run `tanist init " +
+                              db->layout.db + "`, else remove it");
+            return SQLITE_OK;
+        });
         flags = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
         db.reset();
     }

@@ -81,8 +81,8 @@ int forget_database(sqlite3_file* file) noexcept {
 }
 
 int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db) {
-    sqlite3_log(SQLITE_CANTOPEN, "tanist: %s", db->refusal.c_str());
     guarded(SQLITE_OK, [&] {
+        log_with_code(SQLITE_CANTOPEN, db->refusal);
         static std::atomic<size_t> last{0};  // a program may try again without a pause
         const size_t hash = std::hash<std::string>()(db->refusal);
         if (last.exchange(hash) != hash) write_to_engine_log(*db, db->refusal);

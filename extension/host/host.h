@@ -25,6 +25,9 @@ constexpr int kCommittedUnconfirmed = SQLITE_IOERR | (85 << 8);  // committed he
 // The rule can never be met; nothing was begun
 constexpr int kRuleImpossible = SQLITE_READONLY | (86 << 8);
 
+// Calls sqlite3_log, and shortens the sentence to what that function passes on.
+void log_with_code(int code, const std::string& sentence);
+
 // The sink for notes: sqlite3_log, because the application's stderr is not ours.
 void log_to_sqlite(NoteLevel level, const std::string& line);
 

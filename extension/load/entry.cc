@@ -15,6 +15,7 @@
 #include "extension/load/functions.h"
 #include "extension/vfs.h"
 #include "replicator/base/text/printable.h"
+#include "replicator/base/text/shorten.h"
 #include "replicator/config/patterns.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -84,7 +85,7 @@ void warn_of_shared_cache(const DatabaseFile& file) {
         "the connections to " + file.opened_as +
         " share a cache, so they share one ack rule and one tanist_last_commit; set ack in "
         "tanist.toml, or open without cache=shared";
-    sqlite3_log(SQLITE_WARNING, "tanist: %s", sentence.c_str());
+    log_with_code(SQLITE_WARNING, sentence);
     write_to_engine_log(file, sentence);
 }
 
@@ -117,9 +118,14 @@ std::atomic<uint32_t> notes_queued{0};
 
 }  // namespace
 
+// SQLite cuts a longer message without a sign. Source: renderLogMsg() in printf.c.
+void log_with_code(int code, const std::string& sentence) {
+    const size_t bytes_max = sqlite3_libversion_number() >= 3050000 ? 699 : 209;
+    sqlite3_log(code, "%s", shorten("tanist: " + sentence, bytes_max).c_str());
+}
+
 void log_to_sqlite(NoteLevel level, const std::string& line) {
-    const int code = level == NoteLevel::info ? SQLITE_NOTICE : SQLITE_WARNING;
-    sqlite3_log(code, "tanist: %s", line.c_str());
+    log_with_code(level == NoteLevel::info ? SQLITE_NOTICE : SQLITE_WARNING, line);
 }
 
 void queue_note(NoteLevel level, const std::string& line) {

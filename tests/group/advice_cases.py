@@ -1,6 +1,7 @@
 """An operator does exactly what an answer or a remedy says."""
 import http.client
 import shlex
+import shutil
 import signal
 
 from groups import *
@@ -112,3 +113,11 @@ def init_does_not_unmark_a_voter_whose_demotion_was_interrupted(lab):
 def the_refusal_of_another_cluster_names_no_path_that_the_status_would_cut(lab):
     create(A), set_up(lab), lab.stop('a'), os.rename(A + '-tanist', 'former'), lab.must('init', A), lab.add(A, 'b'), start(lab, 'a')
     eventually(lambda: 'remove its -tanist directory, and start it again' in str(lab.must('status', A)['replicas']))
+
+
+@case
+def the_log_of_sqlite_keeps_a_remedy_behind_a_long_path(lab):
+    create(A), lab.must('init', A), shutil.copytree('a', deep := 'v' * 200 + '/a')
+    said = subprocess.run(['sqlite3', ':memory:', '.log stdout', f'.load {lab.build}/tanist', f'.open file:{deep}/x.db?vfs=tanist'],
+                          capture_output=True, text=True).stdout
+    assert '/a/x.db`, else remove it' in said, said
