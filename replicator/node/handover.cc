@@ -334,7 +334,9 @@ void Handover::give_up() {
                             why + "; the command may still take effect; see: tanist status " +
                                 site_.layout.argument()});
     }
-    if (pending_->asked.kind == Kind::promote && !pending_->asked.force) {
+    if (view.role == failover::NodeRole::stopped) {
+        why += "; this node cannot store its vote, and its daemon's log says why";
+    } else if (pending_->asked.kind == Kind::promote && !pending_->asked.force) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
     }
     finish(refused(why));

@@ -121,3 +121,13 @@ def the_log_of_sqlite_keeps_a_remedy_behind_a_long_path(lab):
     said = subprocess.run(['sqlite3', ':memory:', '.log stdout', f'.load {lab.build}/tanist', f'.open file:{deep}/x.db?vfs=tanist'],
                           capture_output=True, text=True).stdout
     assert '/a/x.db`, else remove it' in said, said
+
+
+@case
+def a_candidate_that_cannot_store_its_token_advises_no_force(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1)
+    lab.kill('a'), os.symlink('/b/*/token*', 'fails')
+    said = lab.tanist('promote', B, '--yes')['error']['message']
+    assert 'cannot store its vote' in said and '--force' not in said and '/token' in open('b.log').read(), said
+    os.remove('fails'), lab.must('promote', B, '--yes')
