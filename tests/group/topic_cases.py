@@ -96,7 +96,7 @@ def the_notice_of_an_event_hides_no_later_failure(lab):
 @case
 def a_notice_keeps_its_remedy_behind_a_long_path(lab):
     os.makedirs(deep := 'v' * 200 + '/b'), create(A), lab.must('init', A), lab.serve('b', '--db', db := deep + '/x.db')
-    lab.add(A, 'b'), start(lab, 'a'), shows(db)
+    lab.add(A, 'b'), start(lab, 'a'), shows(db), insert(lab.waiting(A, 'applied:1'), 1)
     with stock(db) as reader:
         reader.execute('SELECT * FROM t').fetchall(), os.remove(db)
         eventually(lambda: lab.must('status', db)['notice'])
