@@ -110,9 +110,9 @@ def init_does_not_unmark_a_voter_whose_demotion_was_interrupted(lab):
 
 
 @case
-def the_refusal_of_another_cluster_names_no_path_that_the_status_would_cut(lab):
+def the_refusal_of_another_cluster_keeps_its_remedy_in_the_status(lab):
     create(A), set_up(lab), lab.stop('a'), os.rename(A + '-tanist', 'former'), lab.must('init', A), lab.add(A, 'b'), start(lab, 'a')
-    eventually(lambda: 'remove its -tanist directory, and start it again' in str(lab.must('status', A)['replicas']))
+    eventually(lambda: '/b/x.db-tanist, and start it again' in str(lab.must('status', A)['replicas']))
 
 
 @case

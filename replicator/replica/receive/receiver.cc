@@ -96,8 +96,8 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
     }
     if (!self.cluster.is_zero() && hello.cluster != self.cluster) {
         return no(RefuseCode::other_cluster,
-                  "this replica belongs to another cluster; to give its data up, stop it, remove "
-                  "its -tanist directory, and start it again");
+                  "this replica belongs to another cluster; to give its data up, stop it, remove " +
+                      self.name + "-tanist, and start it again");
     }
     if (!self.group.is_zero() && hello.group != self.group) {
         return no(RefuseCode::other_group,
