@@ -17,24 +17,23 @@ size_t leading_directories_bytes(std::string_view word) {
 
 }  // namespace
 
-std::string shorten(std::string sentence, size_t bytes_max) {
+std::string shorten(std::string text, size_t bytes_max) {
     const auto word_at = [&](size_t at) {
-        const std::string_view rest = std::string_view(sentence).substr(at);
+        const std::string_view rest = std::string_view(text).substr(at);
         return rest.substr(0, rest.find_first_of(kBetweenWords));
     };
-    for (size_t at = 0; at < bytes_max && sentence.size() > bytes_max;
-         at += word_at(at).size() + 1) {
+    for (size_t at = 0; at < bytes_max && text.size() > bytes_max; at += word_at(at).size() + 1) {
         const size_t bytes = leading_directories_bytes(word_at(at));
-        if (bytes > kEllipsis.size()) sentence.replace(at, bytes, kEllipsis);
+        if (bytes > kEllipsis.size()) text.replace(at, bytes, kEllipsis);
     }
-    if (sentence.size() <= bytes_max) return sentence;
-    sentence.resize(bytes_max - kEllipsis.size());
+    if (text.size() <= bytes_max) return text;
+    text.resize(bytes_max - kEllipsis.size());
     // A path may have spaces, so its clause goes as a whole.
-    const size_t clause = sentence.rfind("; ");
-    const bool has_path = sentence.find('/', clause) != std::string::npos;
-    const size_t space = has_path ? clause + 1 : sentence.rfind(' ');
-    if (space != std::string::npos) sentence.resize(space + 1);
-    return sentence.append(kEllipsis);
+    const size_t clause = text.rfind("; ");
+    const bool has_path = text.find('/', clause) != std::string::npos;
+    const size_t space = has_path ? clause + 1 : text.rfind(' ');
+    if (space != std::string::npos) text.resize(space + 1);
+    return text.append(kEllipsis);
 }
 
 }  // namespace tanist

@@ -8,6 +8,6 @@ namespace tanist {
 
 // Returns at most `bytes_max` bytes, which must be 4 or more. Paths lose all but their last two
 // names, from the first path on. If that is not enough, the last words go. "..." marks each gap.
-std::string shorten(std::string sentence, size_t bytes_max);
+std::string shorten(std::string text, size_t bytes_max);
 
 }  // namespace tanist
