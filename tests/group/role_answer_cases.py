@@ -42,7 +42,7 @@ def a_voter_that_can_use_its_ballot_again_has_no_problem(lab):
 
 
 @case
-def an_earlier_problem_does_not_hide_that_a_voter_cannot_vote(lab):
+def a_voter_says_that_it_cannot_vote_after_a_failed_election(lab):
     three_voters(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/node.new-*', 'fails'), lab.tanist('switchover', 'a', '--to', 'b')
     os.remove('fails'), lab.streams(lab.leader(), 2), os.symlink('/b/*/ballot', 'fails'), lab.tanist('pause', lab.leader())
     eventually(lambda: 'it does not vote' in lab.problems('b'))

@@ -8,8 +8,7 @@ from sync_cases import A, B, start
 
 
 def names(text, *all_words):
-    """If the folder of the test has a long path, two sentences do not fit."""
-    return sum(words in text for words in all_words) + ('; and more' in text) >= len(all_words)
+    return all(words in text for words in all_words)
 
 
 def cause(lab, node, words, begin, end):
