@@ -12,7 +12,7 @@ namespace {
 
 using Sentences = std::map<Topic, std::string>;
 
-// Other processes see only the first topic. They act on these, so these go first.
+// Other processes see only the first topic. The topics on which they act go first.
 constexpr std::array kFirstTopics{Topic::start, Topic::capture, Topic::restore, Topic::loss};
 
 // A later sentence may shorten the paths. If it would lose words, it is left out.
@@ -71,7 +71,7 @@ class TopicText {
         std::map<Key, Sentences> sentences;
     };
 
-    // It is never destroyed, because an engine's thread may run while its application exits.
+    // The table is never destroyed: an engine's thread may run while its application exits.
     // A child of fork() makes its own, because it may have inherited a locked mutex.
     static Table& table() {
         static std::atomic<Table*> current{nullptr};

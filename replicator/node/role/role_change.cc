@@ -395,8 +395,8 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    // The successor may be held or stopped by now, or have a failed disk. No election would replace
-    // it. It must sync and apply the whole log before the release, so a new record tests it.
+    // The successor may be held or stopped by now, or have a failed disk, and no election follows.
+    // The successor must sync and apply the whole log before the release, so a new record tests it.
     if (!is_fenced() && !site_.host.epoch_guard().votes())
         TANIST_TRY(extend_log(*role_.engine(), give_up));
     TANIST_TRY(role_.engine()->sync_log());
