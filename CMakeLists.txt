@@ -212,7 +212,4 @@ if(TANIST_TESTS)
   # What `./tests/run` builds: the programs, and what the labels unit, tidy and promise need.
   get_property(quick_targets GLOBAL PROPERTY TANIST_QUICK)
   add_custom_target(quick DEPENDS ${quick_targets} tanist tanistd tanist_so tanist_ship_so)
-  if(TARGET failing_disk)  # without it, group_basics skips cases
-    add_dependencies(quick failing_disk)
-  endif()
 endif()

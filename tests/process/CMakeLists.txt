@@ -46,6 +46,7 @@ if(NOT TANIST_SANITIZE)
     target_link_libraries(${layer} PRIVATE ${CMAKE_DL_LIBS})
   endforeach()
   add_dependencies(process_disk_faults_test failing_disk)
+  set_property(GLOBAL APPEND PROPERTY TANIST_QUICK failing_disk)  # for group_basics
   add_executable(failing_malloc failing_malloc_main.cc)
   target_link_libraries(failing_malloc PRIVATE PkgConfig::SQLITE)
 endif()
