@@ -118,6 +118,13 @@ def create(path, *values, page=4096, megabytes=0, journal='wal'):
         ''.join(f'INSERT INTO t VALUES({value});' for value in values) + 'COMMIT')
 
 
+def add_tables(path, count):
+    """Each has twelve columns and two indexes, as in a web application."""
+    columns = ''.join(f", column_{n} VARCHAR(80) NOT NULL DEFAULT ''" for n in range(10))
+    run(path, 'BEGIN;' + ''.join(f"""CREATE TABLE t{n}(id INTEGER PRIMARY KEY, parent REFERENCES t0{columns});
+        CREATE INDEX i{n} ON t{n}(parent); CREATE INDEX j{n} ON t{n}(column_0);""" for n in range(count)) + 'COMMIT')
+
+
 def values(path):
     """None: there is no such database."""
     with contextlib.suppress(sqlite3.Error), stock(path, 'rw') as db:
