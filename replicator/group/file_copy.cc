@@ -367,9 +367,9 @@ Status FileCopy::record_closed(const PackedFile& packed) {
 Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uint64_t bytes_max) {
     if (!handle_) {
         TANIST_TRY(refuse_readers_of_lost_wal(path_));
-        auto opened = connect_to(api_, path_);
+        auto opened = connect_to(api_, path_, WalOrigin::known);
         if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
-        TANIST_TRY((*opened)->run("PRAGMA synchronous=OFF"));
+        (*opened)->skip_syncs();
         const FileStamp stamp = TANIST_TRY(stamp_of(path_));
         wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);

@@ -74,13 +74,15 @@ Status remove_wal_of(const std::string& path) {
     return ok_status();
 }
 
-Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path) {
+Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
+                                                 WalOrigin wal) {
     for (const char* suffix : {"-wal", "-shm", "-journal"}) {
         const Result<FileStamp> beside = stamp_of(path + suffix);
         if (!beside && beside.error().code != Errc::not_found)
             return Error{Errc::io, beside.error().message};
     }
-    auto opened = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});
+    auto opened = SqliteHandle::open(
+        api, path, {.busy_timeout_ms = 0, .parses_schema = wal == WalOrigin::unknown});
     if (opened) (*opened)->leave_no_wal();
     return opened;
 }
@@ -407,7 +409,8 @@ Status FileView::keep() {
     if (connection_) return ok_status();
     if (held_ != Held::wal && !recovery_.valid()) close();
     if (!recovery_.valid()) TANIST_TRY(open_once(file_, path_, File::Mode::read));
-    auto opened = recovery_.valid() ? recovery_.get() : connect_to(api_, path_);
+    const WalOrigin wal = held_ == Held::wal ? WalOrigin::known : WalOrigin::unknown;
+    auto opened = recovery_.valid() ? recovery_.get() : connect_to(api_, path_, wal);
     // SQLite has played a journal back, and there is no WAL to keep.
     if (!opened && !is_wal_mode_) return Error{Errc::busy, opened.error().message};
     if (!opened) return opened.error();

@@ -78,6 +78,24 @@ Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
     }
 }
 
+// Outside a transaction, a rollback journal is closed.
+bool has_open_wal(const SqliteApi& api, sqlite3* db) {
+    sqlite3_file* journal = nullptr;
+    api.file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &journal);
+    return journal != nullptr && journal->pMethods != nullptr;
+}
+
+// Every level but 0 syncs a checkpoint. False also if this SQLite does not list its defaults.
+bool syncs_by_default(const SqliteApi& api, sqlite3* db) {
+    const QueryResult options = query(api, db, "PRAGMA compile_options");
+    const auto is_on = [&](std::string_view name) {
+        return std::ranges::any_of(options.rows, [&](const auto& row) {
+            return row[0].starts_with(name) && std::atoi(row[0].c_str() + name.size()) > 0;
+        });
+    };
+    return is_on("DEFAULT_SYNCHRONOUS=") && is_on("DEFAULT_WAL_SYNCHRONOUS=");
+}
+
 }  // namespace
 
 // The I/O methods of one file with replaced xShmLock and xWrite. SQLite passes the file to every
@@ -141,21 +159,31 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
-    const Status entered = handle->enter_wal_mode(options);
+    const bool has_wal = !options.parses_schema && handle->opens_wal_without_schema();
+    const Status entered = has_wal ? ok_status() : handle->enter_wal_mode(options);
     // A file may look damaged only through another file's WAL. A checkpoint would make that true.
     if (!options.checkpoints_at_close || (!entered && entered.error().code == Errc::corrupt))
         api.db_config(handle->db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, static_cast<int*>(nullptr));
     TANIST_TRY(entered);
+    TANIST_TRY(handle->configure());
     TANIST_TRY(handle->find_files());
     return handle;
+}
+
+// The pragmas `synchronous` and `journal_mode` parse the schema. False: they are needed, or the
+// read has failed, and enter_wal_mode() says why.
+bool SqliteHandle::opens_wal_without_schema() {
+    // An auto-extension that has set `synchronous` has read the database for that.
+    return !has_open_wal(*api_, db_) && syncs_by_default(*api_, db_) && touch() &&
+           has_open_wal(*api_, db_);
 }
 
 // Reads once, so that SQLite opens the WAL, recovers it if needed, and maps the wal-index.
 Status SqliteHandle::enter_wal_mode(const Options& options) {
     const LoadedSchema schema = load_schema(*api_, db_, path_);
     if (schema.rc != SQLITE_OK) return refusal(schema.rc, path_, schema.complaint);
-    // Compile options and the application's auto-extensions may have set other values.
-    TANIST_TRY(run("PRAGMA synchronous=FULL; PRAGMA journal_size_limit=-1"));
+    // Compile options and the application's auto-extensions may have set another value.
+    TANIST_TRY(run("PRAGMA synchronous=FULL"));
     QueryResult mode = query(*api_, db_, "PRAGMA journal_mode");
     if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     if (mode.first() != "wal" && options.switch_to_wal) {
@@ -172,13 +200,18 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
         return invalid(path_ + " is in journal mode '" + mode.first() +
                        "', not WAL; run: tanist init " + shell_word(path_));
     }
-    // This connection must checkpoint only on request, and read through the same calls as
-    // SqliteHandle.
-    TANIST_TRY(run("PRAGMA wal_autocheckpoint=0"));
-    TANIST_TRY(run("PRAGMA mmap_size=0"));
     // After a switch to WAL, this read opens the WAL.
     const QueryResult again = query(*api_, db_, kReadWithoutSchema);
     if (again.rc != SQLITE_OK) return refusal(again.rc, path_, api_->errmsg(db_));
+    return ok_status();
+}
+
+// This connection must checkpoint only on request, and read through the same calls as
+// SqliteHandle. Its page cache has at least 20 pages, which an idle connection does not need.
+Status SqliteHandle::configure() {
+    TANIST_TRY(
+        run("PRAGMA journal_size_limit=-1; PRAGMA wal_autocheckpoint=0; PRAGMA mmap_size=0; PRAGMA "
+            "shrink_memory"));
     int persist = 1;
     api_->file_control(db_, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
     return ok_status();
@@ -187,6 +220,14 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
 void SqliteHandle::leave_no_wal() {
     int persist = 0;
     api_->file_control(db_, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
+}
+
+void SqliteHandle::skip_syncs() {
+    db_methods_ = *db_file_->pMethods;
+    wal_methods_ = *wal_file_->pMethods;
+    db_methods_.xSync = wal_methods_.xSync = [](sqlite3_file*, int) { return SQLITE_OK; };
+    db_file_->pMethods = &db_methods_;
+    wal_file_->pMethods = &wal_methods_;
 }
 
 Status SqliteHandle::find_files() {

@@ -30,6 +30,9 @@ class SqliteHandle {
         bool switch_to_wal = false;  // switch from rollback-journal mode to WAL
         int busy_timeout_ms = 2000;
         bool checkpoints_at_close = true;  // as the last connection
+        // Parsing finds damage, such as another file's WAL. For 200 tables it takes about 8 ms and
+        // 1 MB. False: the schema is parsed only if the settings need that.
+        bool parses_schema = true;
     };
     // Opens `path` with the "unix" VFS, reads once (which recovers the WAL if needed) and maps
     // region 0. PERSIST_WAL is set, so closing this connection does not delete the -wal file.
@@ -50,6 +53,9 @@ class SqliteHandle {
     Error last_error() const;  // of a call on connection()
     // Clears PERSIST_WAL: the last connection to close deletes the WAL, as usual in SQLite.
     void leave_no_wal();
+    // Like PRAGMA synchronous=OFF, which would parse the schema. It also covers sync_wal() and
+    // sync_db(). Do not combine it with share_exclusive_locks_of().
+    void skip_syncs();
     // Opens and closes a read transaction. This recovers the WAL if needed.
     Status touch();
     // Runs a passive checkpoint. busy: another checkpoint runs. A failed sync calls
@@ -106,7 +112,9 @@ class SqliteHandle {
   private:
     struct SharedLocks;
     SqliteHandle();
+    bool opens_wal_without_schema();
     Status enter_wal_mode(const Options& options);
+    Status configure();
     Status find_files();
     Result<size_t> read(sqlite3_file* file, uint64_t offset, MutableBytes out);
     Result<uint64_t> file_bytes(sqlite3_file* file);
@@ -122,6 +130,8 @@ class SqliteHandle {
     uint32_t held_shared_ = 0;
     std::atomic<uint32_t> held_exclusive_ = 0;
     std::unique_ptr<SharedLocks> shared_locks_;
+    sqlite3_io_methods db_methods_{};  // both for skip_syncs()
+    sqlite3_io_methods wal_methods_{};
 };
 
 }  // namespace tanist
