@@ -115,7 +115,7 @@ class CaptureLoop {
     void run();
     void capture_once();
     // capture_rest.cc. All but stay_at_rest() and admit_reader() require poll_mutex_.
-    Status attach(const SqliteHandle::Options& open);
+    Status attach(SqliteHandle::Options open);
     void detach();
     Use come_to_rest(bool somebody_waits);
     Use release(bool program_closes);

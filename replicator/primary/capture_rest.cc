@@ -71,7 +71,7 @@ void let_program_build_index(const std::string& db, const SharedLock& file) {
 
 // The file at the path may have been replaced. The Capturer compares it with the note of the clean
 // stop, and logs a gap if it differs.
-Status CaptureLoop::attach(const SqliteHandle::Options& open) {
+Status CaptureLoop::attach(SqliteHandle::Options open) {
     const std::string& db = options_.layout.db;
     unsettled_since_ = {};
     if (!options_.database_is_at_log_end && !is_in_use()) TANIST_TRY(refuse_foreign_writers(db));
@@ -89,11 +89,14 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     }
     // After the open, a failure would close the database, and so write a former WAL back.
     const std::string wal_birth = TANIST_TRY(birth_of_wal(db, control_->primary_file.wal_birth));
+    // A program may open the database for each request, and waits for this.
+    open.parses_schema =
+        !judged || !same_file_state(*judged, left_stat_) || !is_missing_or_empty(db + "-wal");
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))
         control_.set_notice(Topic::checksums, checksums_at_risk(base_name(db)));
-    checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {}));
+    checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {.parses_schema = false}));
     wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.
     // If the file was written meanwhile, the WAL must be judged again.

@@ -30,3 +30,12 @@ def a_groups_primary_parses_no_schema_for_a_fence(lab):
     with schema_is_not_read(lab, 'a'):
         lab.must('fence', 'a')
     assert is_read_only(A) and failure(db, 'DELETE FROM t')
+
+
+@case
+def an_engine_parses_no_schema_when_a_program_opens_the_database_again(lab):
+    create_with_large_schema(A), set_up(lab), insert(db := lab.waiting(A), 1), db.close()
+    eventually(lambda: not os.path.exists(A + '-wal'))
+    with schema_is_not_read(lab, 'a'):
+        insert(lab.waiting(A), 2)
+    shows(B, 1, 2)
