@@ -135,3 +135,12 @@ def the_sync_of_a_deleted_or_replaced_database_holds_up_no_other(lab):
     for synced, change in ('b/deleted.db', 'rm a/deleted.db'), ('removed/*', 'mv next a/replaced.db'):
         os.symlink(synced, 'hang'), subprocess.run(change.split(), check=True), eventually(lambda: os.path.exists('hang.seen'))
         insert(db, 1), os.remove('hang'), become_equal('a', 'b'), os.remove('hang.seen')
+
+
+@case
+def a_database_that_seldom_changes_gets_no_connection(lab):
+    create('a/x.db'), lab.cluster()
+    eventually(lambda: time.time() - os.path.getctime('b/x.db') > 1.1, 'the copy has rested')
+    lab.waiting('a/x.db', 'applied:1').executescript(GROW)
+    assert glob.glob('b/x.db*') == ['b/x.db']
+    become_equal('a', 'b')
