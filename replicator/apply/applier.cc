@@ -96,7 +96,7 @@ Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::
     const std::optional<Intent> last = TANIST_TRY(intent.read());
     if (!last) return Error{Errc::not_found, db_path + " was never synced by this node"};
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
-    auto checkpoints = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
+    auto checkpoints = TANIST_TRY(SqliteHandle::open(api, db_path, {.parses_schema = false}));
     std::unique_ptr<Applier> applier(
         new Applier(intent, std::move(handle), std::move(checkpoints)));
     applier->recent_ = std::move(recent);
