@@ -430,23 +430,8 @@ void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
         await_last_close(layout, shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 
-PackQuestion DatabaseFile::ask_packer(bool release) {
-    return {layout, control, wake_pipe, {name_in_group, id.inode, release}};
-}
-
-void DatabaseFile::wait_for_packer(bool release) {
-    if (!active || role() != Role::primary || !engine_answers() ||
-        engine_sign(*control) == EngineSign::gone)
-        return;
-    const Result<FileStat> found = stat_path(opened_as);
-    const Result<FileStat> log = stat_path(opened_as + "-wal");
-    if (found && log && log->bytes > 0 && found->id() == id &&
-        found->bytes + log->bytes >= limits::kLargeFileBytes)
-        ask_packer(release).await(control, release ? kClosePatience : kWakeAgain);
-}
-
 void DatabaseFile::has_closed() {
-    if (in_group()) return wait_for_packer(true);
+    if (in_group()) return wait_for_packer(PackerWait::closed);
     // A child of fork() that closes an inherited connection shares the lock that marks its parent
     // as present.
     if (own_process() != opened_by) return;

@@ -32,6 +32,18 @@ namespace tanist {
 // The directory `/`, which a chroot changes.
 FileId root_of_process();
 
+// The moments at which a connection may wait for its group's packer.
+enum class PackerWait {
+    checkpoint,    // before any checkpoint but that of the last close
+    restart,       // before a checkpoint restarts the WAL
+    closing,       // before a close asks for EXCLUSIVE
+    last_close,    // before the checkpoint of the last close
+    written_back,  // after that checkpoint
+    // After any close. The WAL stays if the packer is connected, or if two programs close at once.
+    // The packer then writes it back, so that a copy of the file is complete.
+    closed,
+};
+
 struct DatabaseFile {
     explicit DatabaseFile(const std::string& path) : layout(path), opened_as(path) {}
     ~DatabaseFile();
@@ -136,9 +148,9 @@ struct DatabaseFile {
     // engine has checked the file. The engine also switches a restored file to WAL mode.
     void wait_for_file_check(bool is_in_wal_mode);
     bool file_is_checked = false;
-    // The last close and a checkpoint's restart end the WAL, and its list of changed pages. So for
-    // a large database of a group they wait briefly until the engine has looked.
-    void wait_for_packer(bool release);
+    // For a large database of a group, waits briefly until the packer has read it, if that helps.
+    void wait_for_packer(PackerWait why);
+    bool has_awaited_packer = false;
     // Call after the connection was closed, without any lock left. If it was the last one, waits
     // for at most 1 s until the engine has written the WAL back, as SQLite would have done. A copy
     // of the database file is then complete. If no engine can start, this process may do that.

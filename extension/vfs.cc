@@ -135,11 +135,9 @@ int file_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
     return guarded(SQLITE_IOERR, [&] { return db.commits.after_write_back(db, real_of(file)); });
 }
 
-// Called before and after the checkpoint of a last close.
-void await_packer(DatabaseFile& db, bool after) noexcept {
-    if (!db.in_group() || db.lock_level != SQLITE_LOCK_EXCLUSIVE || !db.gate.region()) return;
+void await_packer(DatabaseFile& db, PackerWait why) noexcept {
     guarded(SQLITE_OK, [&] {
-        db.wait_for_packer(after);
+        db.wait_for_packer(why);
         return SQLITE_OK;
     });
 }
@@ -155,6 +153,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     }
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
+        if (level == SQLITE_LOCK_EXCLUSIVE) await_packer(db, PackerWait::closing);
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
         db.without_wal = guarded(kUnreplicated, [&] { return turn_to_wal(db, real_of(file)); });
     } else if (level == SQLITE_LOCK_RESERVED) {
@@ -163,7 +162,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     last_locked() = db.self;
     const int rc = real_of(file)->pMethods->xLock(real_of(file), level);
     if (rc == SQLITE_OK) db.lock_level = level;
-    await_packer(db, false);
+    await_packer(db, PackerWait::last_close);
     return rc;
 }
 int file_unlock(sqlite3_file* file, int level) noexcept {
@@ -255,7 +254,7 @@ int file_shm_lock(sqlite3_file* file, int first, int count, int flags) noexcept 
 }
 int file_shm_unmap(sqlite3_file* file, int remove) noexcept {
     DatabaseFile& db = database(file);
-    await_packer(db, true);
+    await_packer(db, PackerWait::written_back);
     if (db.in_group()) db.journal = Journal::barred;
     db.gate.set_region(nullptr);
     return real_of(file)->pMethods->xShmUnmap(real_of(file), remove);

@@ -360,6 +360,7 @@ int WalGate::take_checkpoint(DatabaseFile& file, sqlite3_file* real) {
     if (!is_useful && (refused_lately() || (is_among_writers && word(kBackfilledAt) != 0)))
         return SQLITE_BUSY;
     if (!is_drain_due && streak_.skips_checkpoint(boot_now())) return SQLITE_BUSY;
+    file.wait_for_packer(PackerWait::checkpoint);
     const int rc = real_lock(real, kLockCheckpoint, 1, kTake);
     if (rc == SQLITE_BUSY) streak_.checkpoint_was_busy(boot_now());
     if (rc != SQLITE_OK) return rc;
@@ -501,7 +502,7 @@ int WalGate::take_restart(DatabaseFile& file, sqlite3_file* real) {
         return real_lock(real, kFirstRestartSlot, kRestartSlots, kTake);
     }
     // A writer does not wait: with a small wal_autocheckpoint, each commit restarts the WAL.
-    if (file.in_group() && for_checkpoint) file.wait_for_packer(false);
+    if (for_checkpoint) file.wait_for_packer(PackerWait::restart);
     const bool granted = file.in_group() || (file.control && restart_granted(file, for_checkpoint));
     const bool answers = !granted && file.control && file.engine_answers();
     if (!granted && wal_bytes() <= file.settings.wal_bytes_max * kOverrunFactor) {

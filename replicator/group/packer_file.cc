@@ -412,8 +412,10 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const bool is_settled = !view.is_written() && !view.is_exclusive() && view.place().stamp_counts;
     const bool stays = view.is_kept() && view.bytes() >= limits::kLargeFileBytes &&
                        !(work.is_written_back && is_settled);
+    // With an empty WAL, a close asks before it takes its lock.
     work.releases &= view.is_kept() ? stays && !view.has_other_users()
-                                    : !view.place().stamp_counts && view.is_closing();
+                                    : !view.place().stamp_counts &&
+                                          (view.place().wal.max_frame == 0 || view.is_closing());
     if (!work.releases || draining_) {
         for (const auto& [ticket, inode] : std::exchange(work.covered, {})) {
             if (inode == view.place().stamp.inode) tickets_.push_back(ticket);

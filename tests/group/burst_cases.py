@@ -144,3 +144,49 @@ def a_database_that_seldom_changes_gets_no_connection(lab):
     lab.waiting('a/x.db', 'applied:1').executescript(GROW)
     assert glob.glob('b/x.db*') == ['b/x.db']
     become_equal('a', 'b')
+
+
+@case
+def a_close_after_each_commit_has_no_file_of_a_few_megabytes_read_whole(lab):
+    create('a/x.db', megabytes=3), lab.cluster()
+    before = lab.bytes_read('a')
+    for value in range(20):
+        insert(db := lab.waiting('a/x.db'), value), db.close()
+    assert lab.bytes_read('a') - before < 10 * 3e6
+    shows('b/x.db', *range(20))
+
+
+@case
+def a_checkpoint_before_each_close_has_no_file_read_whole(lab):
+    create('a/x.db', megabytes=20), lab.cluster()
+    def spares_the_file(mode):  # a busy machine may keep the packer from one try
+        before = lab.bytes_read('a')
+        for _ in range(3):
+            lab.connect('a/x.db').executescript(f'INSERT INTO t VALUES(1); PRAGMA wal_checkpoint({mode})').close()
+        become_equal('a', 'b'), lab.streams('a')
+        return lab.bytes_read('a') - before < 20e6
+    for mode in 'PASSIVE', 'TRUNCATE':
+        assert sum(spares_the_file(mode) for _ in range(6)) >= 3, mode
+
+
+def asks_packer(lab, action):
+    with lab.hanging_thread('a', 'pack'), open('a/.group-tanist/requests', 'r+b', 0) as requests:
+        os.set_blocking(requests.fileno(), False), requests.read(), action()
+        return bool(requests.read())
+
+
+@case
+def only_the_checkpoint_of_a_new_wal_asks_the_packer(lab):
+    create('a/x.db', megabytes=5), lab.cluster(), insert(writer := lab.connect('a/x.db'), 1)
+    first, second = (lab.connect('a/x.db') for _ in range(2))
+    assert asks_packer(lab, lambda: first.execute('PRAGMA wal_checkpoint').fetchall())
+    writer.executescript('INSERT INTO t VALUES(2);' * 40), insert(lab.waiting('a/x.db'), 3)
+    assert not asks_packer(lab, lambda: second.execute('PRAGMA wal_checkpoint').fetchall())
+
+
+@case
+def a_last_close_after_a_spilled_rollback_asks_the_packer_nothing(lab):
+    create('a/x.db', megabytes=5), lab.cluster()
+    db = lab.connect('a/x.db')
+    db.executescript('PRAGMA cache_size=10; BEGIN; INSERT INTO t VALUES(randomblob(500000)); ROLLBACK')
+    assert os.path.getsize('a/x.db-wal') and not asks_packer(lab, db.close)
