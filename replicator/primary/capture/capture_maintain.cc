@@ -165,6 +165,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     // programs would delay each close by 10 us for every descriptor on the machine.
     TANIST_TRY(program_closes ? refuse_unknown_frames() : refuse_cut_beside_others());
     if (unchanged_stop && clean_stop_exists && nothing_new()) return unchanged_stop;
+    if (program_closes) made_way_until = {};  // no next writer needs the pin's slot
     TANIST_TRY(capture_until_caught_up());
     if (prepared) return nothing;
     wal_file_is_too_long = false;  // cut at the end of this function
