@@ -373,6 +373,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uin
         auto opened = connect_to(api_, path_, WalOrigin::known);
         if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
         (*opened)->skip_syncs();
+        TANIST_TRY((*opened)->run("PRAGMA shrink_memory"));  // a cache begins with 20 pages
         const FileStamp stamp = TANIST_TRY(stamp_of(path_));
         wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);

@@ -158,8 +158,8 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
                       (options.create ? SQLITE_OPEN_CREATE : 0);
     const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
-    api.busy_timeout(handle->db_, options.busy_timeout_ms);
     const bool has_wal = !options.parses_schema && handle->opens_wal_without_schema();
+    api.busy_timeout(handle->db_, options.busy_timeout_ms);  // only now, or both tries would wait
     const Status entered = has_wal ? ok_status() : handle->enter_wal_mode(options);
     // A file may look damaged only through another file's WAL. A checkpoint would make that true.
     if (!options.checkpoints_at_close || (!entered && entered.error().code == Errc::corrupt))
@@ -207,11 +207,10 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
 }
 
 // This connection must checkpoint only on request, and read through the same calls as
-// SqliteHandle. Its page cache has at least 20 pages, which an idle connection does not need.
+// SqliteHandle.
 Status SqliteHandle::configure() {
     TANIST_TRY(
-        run("PRAGMA journal_size_limit=-1; PRAGMA wal_autocheckpoint=0; PRAGMA mmap_size=0; PRAGMA "
-            "shrink_memory"));
+        run("PRAGMA journal_size_limit=-1; PRAGMA wal_autocheckpoint=0; PRAGMA mmap_size=0"));
     int persist = 1;
     api_->file_control(db_, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
     return ok_status();
