@@ -190,3 +190,9 @@ def a_last_close_after_a_spilled_rollback_asks_the_packer_nothing(lab):
     db = lab.connect('a/x.db')
     db.executescript('PRAGMA cache_size=10; BEGIN; INSERT INTO t VALUES(randomblob(500000)); ROLLBACK')
     assert os.path.getsize('a/x.db-wal') and not asks_packer(lab, db.close)
+
+
+@case
+def a_close_that_leaves_a_wal_asks_the_packer_as_two_programs_may_close_at_once(lab):
+    create('a/x.db', megabytes=5), lab.cluster(), insert(writer := lab.waiting('a/x.db'), 1)
+    assert asks_packer(lab, lab.connect('a/x.db').close)
