@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "replicator/os/file.h"
+#include "replicator/sqlite/sqlite_query.h"
 #include "tests/support/temp_dir.h"
 
 namespace tanist {
@@ -96,6 +97,32 @@ TEST_CASE("sqlite_handle: reads past the end are zeros and counted") {
     CHECK((*handle)->read_db(bytes - 10, out).value() == 10);
     CHECK(out[10] == 0);
     CHECK(out.back() == 0);
+}
+
+bool syncs_without_schema(const std::string& path) {
+    const auto handle = open(path, {.parses_schema = false});
+    return handle &&
+           query(linked_sqlite(), (*handle)->connection(), "PRAGMA synchronous").first() > "0";
+}
+
+TEST_CASE("sqlite_handle: an auto-extension turns no sync off, also if no schema is wanted") {
+    TempDir dir;
+    run(dir.path("a.db"), "PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
+    CHECK(syncs_without_schema(dir.path("a.db")));
+    const auto hook =
+        reinterpret_cast<void (*)()>(+[](sqlite3* db, char**, const sqlite3_api_routines*) {
+            return sqlite3_exec(db, "PRAGMA synchronous=OFF", nullptr, nullptr, nullptr);
+        });
+    sqlite3_auto_extension(hook);
+    CHECK(syncs_without_schema(dir.path("a.db")));
+    sqlite3_cancel_auto_extension(hook);
+}
+
+TEST_CASE("sqlite_handle: the journal mode is checked, also if no schema is wanted") {
+    TempDir dir;
+    run(dir.path("a.db"), "CREATE TABLE t(x)");
+    CHECK_FALSE(open(dir.path("a.db"), {.parses_schema = false}).ok());
+    CHECK(open(dir.path("a.db"), {.switch_to_wal = true, .parses_schema = false}).ok());
 }
 
 TEST_CASE("sqlite_handle: a long write to the WAL is read back whole") {
