@@ -87,6 +87,7 @@ class Handover {
     void look_for_heartbeats(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_being_elected_again() const;
+    Status check_own_role() const;
     Status check_successor(PendingCommand& begun, const Member& target);
     bool is_done() const;
     void await_successor();

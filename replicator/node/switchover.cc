@@ -77,6 +77,20 @@ std::vector<Member> absent_replicas(const Control& control, std::vector<Member> 
 
 }  // namespace
 
+Status Handover::check_own_role() const {
+    const std::string name = site_.layout.named();
+    if (!role_.engine()) return refused(name + " is not the primary; run this on its machine");
+    if (elections_.host()->view().leader == failover::LeaderPhase::open && !change_.is_opening())
+        return ok_status();
+    // Such a primary votes like a replica, so it has no epoch to release.
+    if (elections_.manual() && change_.is_fenced_by_operator())
+        return refused(
+            name + " is fenced; run `tanist promote` on its successor, or first: tanist unfence " +
+            site_.layout.argument());
+    return refused(name + " takes no writes just now; see: tanist status " +
+                   site_.layout.argument());
+}
+
 // The engine's report may be old, so the member is asked, too.
 Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     const auto said = poll_status(site_.layout, site_.settings, {target}, kPollPatience)[0];
@@ -115,13 +129,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
     // The target must apply the last commit before it leads, so it must not gather commits now.
     site_.control->applied_wanted_ns.store(boot_now().ns);
-    if (!role_.engine() || elections_.host()->view().leader != failover::LeaderPhase::open) {
-        return refused(site_.layout.db +
-                       " is no primary that takes writes; run this on "
-                       "the primary");
-    }
-    if (change_.is_opening())
-        return refused(site_.layout.named() + " takes no writes yet; see: tanist status");
+    TANIST_TRY(check_own_role());
     if (!asked.dry_run && keys_may_be_changing(site_.layout, site_.host, elections_.list()))
         return begun.not_yet("the members or their keys have changed a moment ago");
     const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());

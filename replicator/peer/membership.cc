@@ -73,8 +73,12 @@ Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
 Status check_is_primary(const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     if (node.role == Role::primary) return ok_status();
-    return refused(layout.db + " is " + (node.role == Role::fenced ? "" : "a ") +
-                   to_string(node.role) + "; its members are kept by the primary, run it there");
+    if (node.role == Role::fenced)
+        return refused(layout.named() +
+                       " changes no members while it is fenced; see: tanist status " +
+                       layout.argument());
+    return refused(layout.named() + " is a " + to_string(node.role) +
+                   "; its members are kept by the primary, run it there");
 }
 
 constexpr Nanos kJoinPatience = std::chrono::seconds(8);

@@ -1,0 +1,21 @@
+"""A command meets the state that another command has left."""
+from advice_cases import supersede_a_without_its_node_file
+from groups import *
+from handover_cases import two_nodes
+from sync_cases import A, B
+from voter_cases import elect
+from waiting_cases import three_nodes
+from witness_cases import takes_writes
+
+
+def refusal(lab, *words):
+    assert (answer := lab.tanist(*words)).get('error', {}).get('code') == 'refused', answer
+    return answer['error']['message']
+
+
+@case
+def a_fenced_primary_names_its_fence_when_it_refuses(lab):
+    two_nodes(lab), lab.must('fence', A)
+    assert 'while it is fenced' in refusal(lab, 'members', 'remove', A, 'b')
+    assert 'is fenced; run `tanist promote`' in refusal(lab, 'switchover', A)
+    lab.must('promote', B, '--yes'), insert(lab.waiting(B), 2), shows(A, 1, 2)
