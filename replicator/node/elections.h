@@ -86,6 +86,8 @@ class Elections {
     // message must not count, because the log is not open or its loss is not in the hard state yet.
     bool check_log(Position remembered);
     Position synced_log();  // for other voters to remember; zero: unknown
+    // False: too few replicas follow for a new epoch to open. An operator's degrade does not count.
+    bool can_confirm_barrier() const;
 
   private:
     bool is_in_force(const MemberList& received);

@@ -136,11 +136,13 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     Result<Member> found = elections_.successor(asked.to, [&](const PolledStatus& said) {
         return why_not_yet(said, begun.before, elections_.list()).first.empty();
     });
-    if (!found && asked.to.empty()) {
+    const auto refuse_for_absent = [&](const std::string& why) {
         for (const auto& said : poll_status(site_.layout, site_.settings, absent, kPollPatience)) {
-            if (said.role == "replica") return begun.not_yet(found.error().message);
+            if (said.role == "replica") return begun.not_yet(why);
         }
-    }
+        return refused(why);
+    };
+    if (!found && asked.to.empty()) return refuse_for_absent(found.error().message);
     const Member target = TANIST_TRY(std::move(found));
     const Member* voter = elections_.host()->list().at(target.endpoint);
     if (site_.host.endpoints().empty()) {
@@ -153,6 +155,9 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        site_.layout.argument() + " " + target.name);
     }
     TANIST_TRY(check_successor(begun, target));
+    if (!elections_.can_confirm_barrier())
+        return refuse_for_absent(
+            "too few replicas follow to confirm an election; start or add one");
     // The successor cannot archive records from before its last sync, and it may be stopping, too.
     // A stop whose drain has failed has waited already, and may hold the writers now.
     if (!asked.dry_run && site_.settings.archive.location && failed_drains_.value_or(0) == 0) {

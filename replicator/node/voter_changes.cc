@@ -188,6 +188,10 @@ bool Elections::lacks_replicas(const failover::Config& list) const {
     return std::ranges::count_if(list.members, follows) < list.sync_k;
 }
 
+bool Elections::can_confirm_barrier() const {
+    return manual() || degrades(voters_.config) || !lacks_replicas(voters_.config);
+}
+
 // True if each data member of `list` follows and has everything up to `end` on its disk.
 bool Elections::all_follow(const failover::Config& list, Lsn end) const {
     for (const failover::Member& member : list.members) {
@@ -276,7 +280,7 @@ Status Elections::check_change(const failover::Config& now, const failover::Conf
                      "too few voters answer for an election; start the others, or stop all daemons "
                      "and run `tanist members forget-voters` on each node"};
     }
-    if (degrades(now) || !lacks_replicas(now)) return ok_status();
+    if (can_confirm_barrier()) return ok_status();
     // An operator's degrade does not count for the barrier. So that primary goes on until it has
     // enough new replicas.
     const auto streams = [&](const Member& member) {

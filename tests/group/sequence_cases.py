@@ -19,3 +19,10 @@ def a_fenced_primary_names_its_fence_when_it_refuses(lab):
     assert 'while it is fenced' in refusal(lab, 'members', 'remove', A, 'b')
     assert 'is fenced; run `tanist promote`' in refusal(lab, 'switchover', A)
     lab.must('promote', B, '--yes'), insert(lab.waiting(B), 2), shows(A, 1, 2)
+
+
+@case
+def no_switchover_begins_whose_election_too_few_replicas_would_confirm(lab):
+    elect(lab, 'abc', 'durable:2'), lab.streams('a', 2), lab.kill('c'), eventually(lambda: 'error' not in lab.tanist('degrade', 'a'))
+    assert 'too few replicas' in refusal(lab, 'switchover', 'a', '--to', 'b') and not why_not_opened(lab, A)
+    lab.start('c'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'b')), shows(B, 1)
