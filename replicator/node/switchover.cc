@@ -3,6 +3,7 @@
 // This file checks that it can begin. The steps are in failover/core/leader_handover.cc.
 #include "replicator/node/handover.h"
 #include "replicator/os/notes.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -115,6 +116,10 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string warning = target.name + " does not enforce ack=" + to_string(own.rule) +
                                     ", so a commit there may succeed without a replica; give it "
                                     "this node's ack and on_timeout";
+        begun.result["warning"] = warning;
+    } else if (waived_rule(site_.control, boot_now())) {
+        const std::string warning = "the degrade ends with this node's role; if commits fail on " +
+                                    target.name + ", run `tanist degrade` there";
         begun.result["warning"] = warning;
     }
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();

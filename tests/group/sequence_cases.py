@@ -26,3 +26,10 @@ def no_switchover_begins_whose_election_too_few_replicas_would_confirm(lab):
     elect(lab, 'abc', 'durable:2'), lab.streams('a', 2), lab.kill('c'), eventually(lambda: 'error' not in lab.tanist('degrade', 'a'))
     assert 'too few replicas' in refusal(lab, 'switchover', 'a', '--to', 'b') and not why_not_opened(lab, A)
     lab.start('c'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'b')), shows(B, 1)
+
+
+@case
+def a_switchover_warns_that_it_ends_a_degrade(lab):
+    three_nodes(lab), insert(lab.waiting(A, 'durable:2'), 1), lab.kill('c'), eventually(lambda: 'error' not in lab.tanist('degrade', A))
+    assert 'tanist degrade' in lab.must('switchover', A).get('warning', '')
+    lab.must('degrade', B), insert(lab.waiting(B, 'durable:2'), 2)
