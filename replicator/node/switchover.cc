@@ -99,6 +99,14 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     const VoterList& voters = elections_.host()->list();
     const Member* voter = voters.at(target.endpoint);
     const PeerState state = site_.control.peer_at(target.endpoint).value_or(PeerReport{}).state;
+    if (voter == nullptr && !elections_.manual() && state == PeerState::streaming) {
+        if (elections_.host()->view().policy.paused)
+            return refused(target.name +
+                           " gets no vote while elections are paused; first: tanist resume " +
+                           site_.layout.argument());
+        return begun.not_yet(target.name + " has no vote yet; see: tanist status " +
+                             site_.layout.argument());
+    }
     if (voter == nullptr || state != PeerState::streaming || !said.reached) {
         const std::string why = target.name + " does not follow just now; see: tanist status " +
                                 site_.layout.argument();

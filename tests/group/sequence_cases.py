@@ -33,3 +33,16 @@ def a_switchover_warns_that_it_ends_a_degrade(lab):
     three_nodes(lab), insert(lab.waiting(A, 'durable:2'), 1), lab.kill('c'), eventually(lambda: 'error' not in lab.tanist('degrade', A))
     assert 'tanist degrade' in lab.must('switchover', A).get('warning', '')
     lab.must('degrade', B), insert(lab.waiting(B, 'durable:2'), 2)
+
+
+@case
+def a_switchover_names_the_hold_of_its_only_successor(lab):
+    two_nodes(lab), lab.must('hold', B)
+    assert 'b is held' in refusal(lab, 'switchover', A)
+
+
+@case
+def a_switchover_names_the_pause_that_keeps_its_successor_from_voting(lab):
+    elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), lab.start('d'), lab.add('a', 'd'), lab.streams('a', 3)
+    assert 'tanist resume' in refusal(lab, 'switchover', 'a', '--to', 'd', '--dry-run')
+    lab.must('resume', 'a'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'd'))
