@@ -46,3 +46,13 @@ def a_switchover_names_the_pause_that_keeps_its_successor_from_voting(lab):
     elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), lab.start('d'), lab.add('a', 'd'), lab.streams('a', 3)
     assert 'tanist resume' in refusal(lab, 'switchover', 'a', '--to', 'd', '--dry-run')
     lab.must('resume', 'a'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'd'))
+
+
+@case
+def a_promotion_needs_force_while_a_failed_fence_lets_a_program_commit(lab):
+    two_nodes(lab)
+    with stock(A) as db:
+        db.execute('BEGIN'), insert(db, 2)
+        assert lab.must('fence', A)['stock_processes'] and 'repeat `tanist fence`' in refusal(lab, 'promote', B, '--yes')
+        db.execute('COMMIT')
+    lab.must('fence', A), lab.must('promote', B, '--yes'), shows(B, 1, 2)
