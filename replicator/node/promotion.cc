@@ -7,6 +7,7 @@
 #include "replicator/members/removal.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
+#include "replicator/replica/outside_writes.h"
 #include "replicator/status/advice.h"
 #include "replicator/status/differences.h"
 #include "replicator/status/status.h"
@@ -137,6 +138,13 @@ void weigh_unasked(PromotionPlan& plan, std::span<const PolledStatus> answers) {
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
 bool may_write(const failover::NodeView& view) {
     return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
+}
+
+// Returns what has kept this replica from applying for more than `stall`, or "". Its election would
+// end the old primary's epoch, and then fail.
+std::string why_apply_is_blocked(const Site& site, const RunningRole& role, Nanos stall) {
+    const bool stalls = role.replica() && Nanos(site.control->apply_stall_ns.load()) > stall;
+    return stalls ? why_unready_to_lead(site.layout, site.control) : "";
 }
 
 // Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a
@@ -320,6 +328,8 @@ PromotionPlan Handover::plan_promotion() {
     if (leads && change_.is_fenced_by_operator())
         plan.impossible +=
             ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();
+    if (const std::string why = why_apply_is_blocked(site_, role_, 1s); !why.empty())
+        plan.impossible = "this node cannot apply its log: " + why;
     if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }
@@ -356,6 +366,8 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     // Readers see the result of a sync a moment before it is complete. The rest needs no primary.
     const Instant give_up = boot_now() + kElectionSlack;
     while (role_.replica() && !role_.log_state()->whole && boot_now() < give_up) pause_for(1ms);
+    while (!why_apply_is_blocked(site_, role_, 0s).empty() && boot_now() < give_up)
+        pause_for(kHeartbeatPoll);
     const PromotionPlan plan = plan_promotion();
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return ok_status();

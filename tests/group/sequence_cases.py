@@ -56,3 +56,12 @@ def a_promotion_needs_force_while_a_failed_fence_lets_a_program_commit(lab):
         assert lab.must('fence', A)['stock_processes'] and 'repeat `tanist fence`' in refusal(lab, 'promote', B, '--yes')
         db.execute('COMMIT')
     lab.must('fence', A), lab.must('promote', B, '--yes'), shows(B, 1, 2)
+
+
+@case
+def the_promotion_of_a_replica_that_cannot_apply_leaves_the_fenced_primary(lab):
+    two_nodes(lab)
+    with lab.write_lock(B):
+        lab.must('fence', A), eventually(lambda: lab.must('status', B)['apply_stalled_seconds'])
+        assert 'keeps the write lock' in refusal(lab, 'promote', B, '--yes') and lab.must('status', A)['role'] == 'fenced'
+    lab.must('promote', B, '--yes')
