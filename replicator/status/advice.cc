@@ -14,7 +14,12 @@ std::string start_command(const Layout& layout, Role role) {
            (needs_service(layout, role) ? " --listen ENDPOINT" : "");
 }
 
-std::string stopped_advice(const Layout& layout, Role role) {
+std::string stopped_advice(const Layout& layout, Role role, bool is_superseded) {
+    if (is_superseded) {
+        return "the epoch of this node has ended, and no tanistd runs; to make it a replica, start "
+               "`" +
+               start_command(layout, Role::replica) + "`";
+    }
     if (needs_service(layout, role)) {
         return std::string("no tanistd runs for this ") +
                (role == Role::replica ? "replica" : "voter") + "; start `" +

@@ -13,7 +13,7 @@ bool needs_service(const Layout& layout, Role role);
 // "tanistd --db app.db", with the options that the role needs.
 std::string start_command(const Layout& layout, Role role);
 // The problem of a node whose engine or daemon does not run.
-std::string stopped_advice(const Layout& layout, Role role);
+std::string stopped_advice(const Layout& layout, Role role, bool is_superseded);
 // "restart process 12". If the stop may hand the primary's role over, it also names `tanist pause`.
 std::string restart_advice(const Control& control, const Layout& layout);
 // What a fence refuses, and how to end or complete it.

@@ -489,9 +489,9 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         if (role == Role::replica && silence.empty())
             add_problem(json, "stalled", why_stalled(control));
     } else {
-        add_problem(
-            json, "stopped",
-            stopped_advice(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
+        add_problem(json, "stopped",
+                    stopped_advice(layout, role, json.contains("superseded_by")) +
+                        (last.empty() ? "" : "; the last one said: " + last));
     }
     // This node's own difference goes first, because a resync would spread its damage.
     add_problem(json, "differs", why_node_differs(layout, role));
@@ -563,7 +563,8 @@ Json status_document(const Layout& layout) {
     } else {
         const bool absent = control.error().code == Errc::not_found;
         add_problem(json, "stopped",
-                    absent ? stopped_advice(layout, node->role) : control.error().message);
+                    absent ? stopped_advice(layout, node->role, json.contains("superseded_by"))
+                           : control.error().message);
     }
     if (leads && !layout.is_group() && is_missing_or_empty(layout.db)) {
         add_problem(json, "directory",

@@ -65,3 +65,9 @@ def the_promotion_of_a_replica_that_cannot_apply_leaves_the_fenced_primary(lab):
         lab.must('fence', A), eventually(lambda: lab.must('status', B)['apply_stalled_seconds'])
         assert 'keeps the write lock' in refusal(lab, 'promote', B, '--yes') and lab.must('status', A)['role'] == 'fenced'
     lab.must('promote', B, '--yes')
+
+
+@case
+def a_stopped_superseded_primary_is_offered_no_unfence(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), supersede_a_without_its_node_file(lab), lab.kill('a')
+    assert 'unfence' not in str([lab.tanist(command, A) for command in ('status', 'doctor')]) and '--listen' in lab.problems(A)

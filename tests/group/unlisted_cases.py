@@ -112,7 +112,7 @@ def a_primary_that_was_replaced_at_rest_takes_no_write(lab):
 @case
 def a_short_program_with_an_engine_in_a_thread_completes_the_fence(lab):
     end(set_up(lab)), lab.must('promote', B, '--yes')
-    assert first_write_is_refused(lab, TANIST_SHIP='thread') and 'tanist unfence' in lab.tanist('status', A)['problem']
+    assert first_write_is_refused(lab, TANIST_SHIP='thread') and 'to make it a replica' in lab.tanist('status', A)['problem']
     assert subprocess.run(['sqlite3', A, 'INSERT INTO t VALUES(3)'], capture_output=True).returncode != 0
 
 
