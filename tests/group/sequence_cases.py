@@ -71,3 +71,9 @@ def the_promotion_of_a_replica_that_cannot_apply_leaves_the_fenced_primary(lab):
 def a_stopped_superseded_primary_is_offered_no_unfence(lab):
     two_nodes(lab, SYNCS_FAIL='fails'), supersede_a_without_its_node_file(lab), lab.kill('a')
     assert 'unfence' not in str([lab.tanist(command, A) for command in ('status', 'doctor')]) and '--listen' in lab.problems(A)
+
+
+@case
+def unfence_on_a_former_primary_does_not_advise_to_fence_its_successor(lab):
+    two_nodes(lab), lab.must('switchover', A)
+    assert 'fence its primary' not in refusal(lab, 'unfence', A)

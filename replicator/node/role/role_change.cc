@@ -28,8 +28,10 @@ constexpr Nanos kRoleChangePoll = 1ms;
 constexpr Nanos kCapturePoll = 100us;  // writers wait meanwhile
 
 Error replica_has_no_fence(const Layout& layout) {
-    return {Errc::refused,
-            layout.db + " is a replica, so writes are refused here already; fence its primary"};
+    return refused(layout.named() +
+                   " is a replica, so it refuses writes without a fence; for its primary, see: "
+                   "tanist status " +
+                   layout.argument());
 }
 
 // An engine makes a missing database, and the replicas and the archive would follow it. Only a
