@@ -245,6 +245,7 @@ void Handover::finish(const Status& outcome) {
         done.result["degraded"] = ordered.ok();
     }
     if (done.asked.kind == Kind::promote) {
+        if (change_.is_fenced_by_operator()) done.result["still_fenced"] = true;
         done.result["epoch"] = role_.file().epoch.value;
         done.result["position"] = to_string(site_.control.captured().position);
     }

@@ -77,3 +77,10 @@ def a_stopped_superseded_primary_is_offered_no_unfence(lab):
 def unfence_on_a_former_primary_does_not_advise_to_fence_its_successor(lab):
     two_nodes(lab), lab.must('switchover', A)
     assert 'fence its primary' not in refusal(lab, 'unfence', A)
+
+
+@case
+def the_promotion_of_a_fenced_voter_says_that_the_fence_stays(lab):
+    elect(lab, 'abc', 'async'), lab.must('fence', 'a'), lab.kill('b', 'c'), eventually(lambda: not lab.must('status', 'a')['lease'])
+    assert lab.must('promote', 'a', '--force', '--accept-loss', '--assert-fenced', 'b', '--yes').get('still_fenced')
+    lab.must('unfence', 'a'), takes_writes(lab, 'a')

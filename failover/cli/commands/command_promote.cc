@@ -56,6 +56,8 @@ void print_promoted(const std::string& target, const Json& result) {
             "  NOT FENCED: too few members know the new epoch. Start the old primary only while " +
             target + " runs.");
     }
+    if (flag(result, "still_fenced"))
+        print_line("  STILL FENCED: this node refuses writes until `tanist unfence`.");
     if (flag(result, "degraded"))
         print_line(
             "  DEGRADED: commits pass without their ack until enough replicas have caught up.");
