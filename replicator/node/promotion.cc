@@ -108,10 +108,6 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
     } else if (answer.log_end == end && (answer.lacks_commits || answer.blocks_election)) {
         plan.unsafe.push_back(answer.endpoint +
                               " may have commits that it cannot log; see tanist status there");
-    } else if (answer.fence_lacks_mark && !answer.superseded) {
-        plan.unsafe.push_back(
-            answer.endpoint +
-            " is fenced only for programs with the extension; repeat `tanist fence` there");
     } else if (answer.watermark > end) {
         plan.unsafe.push_back(answer.endpoint + " has heard of commits up to " +
                               to_string(answer.watermark) + "; they would be lost");

@@ -49,13 +49,10 @@ def a_switchover_names_the_pause_that_keeps_its_successor_from_voting(lab):
 
 
 @case
-def a_promotion_needs_force_while_a_failed_fence_lets_a_program_commit(lab):
-    two_nodes(lab)
-    with stock(A) as db:
-        db.execute('BEGIN'), insert(db, 2)
-        assert lab.must('fence', A)['stock_processes'] and 'repeat `tanist fence`' in refusal(lab, 'promote', B, '--yes')
-        db.execute('COMMIT')
-    lab.must('fence', A), lab.must('promote', B, '--yes'), shows(B, 1, 2)
+def a_promotion_needs_no_force_if_the_fenced_primary_has_lost_its_file(lab):
+    two_nodes(lab), [pathlib.Path(A + end).unlink(True) for end in ('', '-wal', '-shm')]
+    assert lab.must('fence', A)['stock_processes']
+    lab.must('promote', B, '--yes'), shows(B, 1)
 
 
 @case
