@@ -81,7 +81,7 @@ class Handover {
     // Asks `members`, and begins the plan for a node whose log ends at `end`. A node of another
     // group counts as not reached.
     std::vector<PolledStatus> survey(const std::vector<Member>& members, Position end, Json& plan);
-    PromotionPlan plan_promotion();
+    PromotionPlan plan_promotion(const OperatorCommand& asked);
     Epoch ask_members(PromotionPlan& plan);
     void look_for_renewals(PromotionPlan& plan);
     void look_for_heartbeats(PromotionPlan& plan);

@@ -295,7 +295,7 @@ void Handover::look_for_heartbeats(PromotionPlan& plan) {
                        "the primary lives and takes writes; fence it there first (tanist fence)");
 }
 
-PromotionPlan Handover::plan_promotion() {
+PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
     const Epoch highest = ask_members(plan);
@@ -324,7 +324,8 @@ PromotionPlan Handover::plan_promotion() {
     if (leads && change_.is_fenced_by_operator())
         plan.impossible +=
             ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();
-    if (const std::string why = why_apply_is_blocked(site_, role_, 1s); !why.empty())
+    if (const std::string why = why_apply_is_blocked(site_, role_, 1s);
+        !why.empty() && !asked.force)
         plan.impossible = "this node cannot apply its log: " + why;
     if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
@@ -362,9 +363,9 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     // Readers see the result of a sync a moment before it is complete. The rest needs no primary.
     const Instant give_up = boot_now() + kElectionSlack;
     while (role_.replica() && !role_.log_state()->whole && boot_now() < give_up) pause_for(1ms);
-    while (!why_apply_is_blocked(site_, role_, 0s).empty() && boot_now() < give_up)
+    while (!asked.force && !why_apply_is_blocked(site_, role_, 0s).empty() && boot_now() < give_up)
         pause_for(kHeartbeatPoll);
-    const PromotionPlan plan = plan_promotion();
+    const PromotionPlan plan = plan_promotion(asked);
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return ok_status();
     const std::string why = why_refused(plan, asked, !elections_.manual());

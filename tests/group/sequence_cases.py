@@ -61,6 +61,7 @@ def the_promotion_of_a_replica_that_cannot_apply_leaves_the_fenced_primary(lab):
     with lab.write_lock(B):
         lab.must('fence', A), eventually(lambda: lab.must('status', B)['apply_stalled_seconds'])
         assert 'keeps the write lock' in refusal(lab, 'promote', B, '--yes') and lab.must('status', A)['role'] == 'fenced'
+        assert 'write lock' not in str(lab.must('promote', B, '--dry-run', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a')))
     lab.must('promote', B, '--yes')
 
 
