@@ -472,7 +472,8 @@ Result<Member> Elections::successor(const std::string& name, const IsReady& is_r
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
         if (said.held && !later)
-            later = refused(member.name + " is held; first: tanist hold --release");
+            later =
+                refused(member.name + " is held; first run `tanist hold --release DATABASE` there");
         if (!said.reached || !said.whole || said.late || said.suspect ||
             (manual() && said.key.empty()))
             continue;

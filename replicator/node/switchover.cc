@@ -23,7 +23,7 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
                 Nanos(0)};
     if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
     if (!member.differs.empty()) return {"may be damaged: " + member.differs, Nanos(0)};
-    if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
+    if (member.held) return {"is held; first run `tanist hold --release DATABASE` there", Nanos(0)};
     if (member.late) return {"has an apply_delay; first start it without that", Nanos(0)};
     // With automatic failover the old primary releases its role before the successor has applied.
     if (member.apply_stalled_seconds > 1) {
