@@ -252,10 +252,10 @@ void Node::report_unread_vote(const NodeKey& from, const Error& why) {
 
 void Node::send_answers() {
     answer_status_asks();
-    if (key_changed_.exchange(false)) {
-        const Status followed = peer_auth_.follow_identity();
-        control_.set_problem(Topic::key, followed ? "" : followed.error().message);
-    }
+    if (key_changed_.exchange(false) ||
+        (peer_auth_.is_identity_outdated() && key_loads_.allows(boot_now())))
+        peer_auth_.follow_identity();
+    control_.set_problem(Topic::key, peer_auth_.key_problem());
     commands_.send_answers(peer_auth_.link());
 }
 

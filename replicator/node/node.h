@@ -103,6 +103,7 @@ class Node final : RoleHost {
     EpochGuard epoch_guard_;
     Mailbox<NodeOrder> orders_;
     std::atomic<bool> key_changed_{false};  // tells the network thread to load the new identity
+    RateLimit key_loads_{500ms};            // of the network thread
     RateLimit unread_votes_{1min};          // of the network thread
     std::vector<std::pair<LinkId, uint64_t>> status_asks_;  // with sessions; of the network thread
     const Site site_;

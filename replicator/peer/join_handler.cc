@@ -249,10 +249,7 @@ void JoinHandler::announce() {
         // A voter is identified by its key, so the list of voters decides when to switch
         // (node/voter_rotation.cc).
         if (peer_auth_.is_voter() || peer_auth_.list().signature != kept_by_all_) return;
-        primary_ = 0;
-        if (Status taken = peer_auth_.take_next_identity(); !taken) {
-            note(NoteLevel::error, "the new key is not used", {{"reason", taken.error().message}});
-        }
+        if (peer_auth_.take_next_identity()) primary_ = 0;
         return;
     }
     if (announced_ == fresh) return;

@@ -148,9 +148,7 @@ void MemberListSender::finish_own() {
     if (self->old_key == present) {
         // For a voter the list of voters decides when to switch (node/voter_rotation.cc).
         if (peer_auth_.is_voter() || !all_keep_list()) return;
-        Status taken = peer_auth_.take_next_identity();
-        log_failure("the new key is not used", taken);
-        if (!taken) return;
+        if (!peer_auth_.take_next_identity()) return;
     }
     // An earlier process may have switched the identity and ended before it changed the list.
     end_rotation(peer_auth_.identity().key());

@@ -92,16 +92,32 @@ bool PeerAuth::is_same_node(const NodeKey& one, const NodeKey& other) const {
     return (node != nullptr && node->holds(other)) || first_key_of(one) == first_key_of(other);
 }
 
-Status PeerAuth::take_next_identity() {
-    TANIST_TRY(rename_path(layout_.next_identity(), layout_.identity()));
-    TANIST_TRY(sync_directory(layout_.directory));
-    return follow_identity();
+bool PeerAuth::take_next_identity() {
+    const Status renamed = is_identity_outdated_
+                               ? ok_status()
+                               : rename_path(layout_.next_identity(), layout_.identity());
+    return renamed ? follow_identity() : keep_key_problem(renamed);
 }
 
-Status PeerAuth::follow_identity() {
+bool PeerAuth::follow_identity() {
+    is_identity_outdated_ = !keep_key_problem(load_new_identity());
+    return !is_identity_outdated_;
+}
+
+// The use of the new key takes the old one off the list, so a power cut must not bring that back.
+Status PeerAuth::load_new_identity() {
+    TANIST_TRY(sync_directory(layout_.directory));
     identity_ = TANIST_TRY(Identity::load(layout_.identity()));
     note(NoteLevel::info, "this node has a new key", {{"key", to_string(identity_->key())}});
     return secure();
+}
+
+bool PeerAuth::keep_key_problem(const Status& outcome) {
+    const std::string problem =
+        outcome ? "" : "the new key is not used: " + outcome.error().message;
+    if (std::exchange(key_problem_, problem) != problem && !outcome)
+        note(NoteLevel::error, problem);
+    return outcome.ok();
 }
 
 void PeerAuth::set_inviting(bool inviting) {

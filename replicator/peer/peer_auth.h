@@ -86,16 +86,20 @@ class PeerAuth {
     // Applies the file if it has changed. If it is gone or damaged, the present list stays in
     // force.
     void reload();
-    // Replaces the identity by the one in identity.next.
-    Status take_next_identity();
-    // Reads the identity file again after another thread replaced it.
-    Status follow_identity();
+    // Replaces the identity by the one in identity.next. False: see key_problem(), and call again.
+    bool take_next_identity();
+    // Reads the identity file again after it was replaced. False: as above.
+    bool follow_identity();
+    bool is_identity_outdated() const { return is_identity_outdated_; }  // the file has a newer one
+    const std::string& key_problem() const { return key_problem_; }
     // Notes a fault that a peer can cause again and again, at most once in 5 s.
     void report(const std::string& what, const std::string& why);
     void refuse(LinkId to, const Envelope& asked, RefuseCode code, const std::string& text);
 
   private:
     Status secure();
+    Status load_new_identity();
+    bool keep_key_problem(const Status& outcome);  // returns outcome.ok()
     void report_denied(const Caller& caller, MessageType type, const char* why);
 
     std::unique_ptr<Link> link_;
@@ -103,6 +107,8 @@ class PeerAuth {
     bool curve_;
     std::string advertised_;
     std::optional<Identity> identity_;
+    bool is_identity_outdated_ = false;
+    std::string key_problem_;
     MemberList list_;
     Bytes file_;  // as reload() saw it last
     AuthorityPolicy policy_;

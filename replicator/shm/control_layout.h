@@ -234,7 +234,7 @@ enum class Topic : uint32_t {
     opening = 9,      // the gate opens, or need not open any more
     demotion = 10,    // this node is elected again
     node_file = 11,   // the replica writes that file
-    key = 12,         // the next change of key works
+    key = 12,         // the new key is in use
     log = 13,         // the replica stores a record, begins its log, or keeps that of a sync
     database = 14,    // a sync is installed
     sync = 15,        // a sync is installed, or a record comes without one; the release of a hold

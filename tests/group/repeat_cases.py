@@ -1,0 +1,57 @@
+"""A step fails for a moment. The daemon repeats it, and needs no further event for that."""
+import resource
+import shutil
+import signal
+
+from groups import *
+from handover_cases import two_nodes
+from key_cases import sealed_pair
+from member_cases import OWN, key, keyed_cluster, knows_rotation
+from sync_cases import A, B, set_up, start
+from voter_cases import elect, voters
+
+
+def recover():
+    eventually(lambda: os.path.lexists('fails.seen')), os.remove('fails'), os.remove('fails.seen')
+
+
+@contextlib.contextmanager
+def stopped_after_rename(lab, node, path, cause):
+    os.symlink(path, 'stop'), cause(), eventually(lambda: os.path.exists('stop.seen'))
+    os.waitpid(lab.nodes[node].pid, os.WUNTRACED), os.remove('stop'), os.remove('stop.seen')
+    yield
+    lab.nodes[node].send_signal(signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def rotation(lab, node, *options):
+    """Yields the command. Afterwards the rotation must end, and leave no problem."""
+    nodes = 'abc' if options else 'ab'
+    with lab.failing_disk(CALL_FAILS='fails', RENAMES_STOP='stop'):
+        keyed_cluster(lab, nodes, *options)
+    eventually(lambda: not options or all(voters(lab, one) == 3 for one in nodes)), (old := key(lab, node))
+    yield lambda: lab.must('keys', 'rotate', node)
+    eventually(lambda: key(lab, node) != old and not any(map(knows_rotation, nodes)), 'the rotation ends')
+    lab.streams(lab.leader() if options else 'a', len(nodes) - 1), eventually(lambda: not any(map(lab.problems, nodes)))
+
+
+def fail_after_new_key(lab, node, call, *options):
+    with rotation(lab, node, *options) as rotate:
+        with stopped_after_rename(lab, node, '/identity', rotate):
+            os.symlink(call, 'fails')
+        recover()
+
+
+@case
+def a_replica_repeats_the_load_of_its_new_key(lab):
+    fail_after_new_key(lab, 'b', '0 open:*/b/*/identity')
+
+
+@case
+def a_primary_repeats_the_sync_of_its_new_key(lab):
+    fail_after_new_key(lab, 'a', '0 fsync:*/a/.group-tanist')
+
+
+@case
+def a_voter_repeats_the_load_of_its_new_key(lab):
+    fail_after_new_key(lab, 'b', '0 open:*/b/*/identity', *AUTOMATIC)
