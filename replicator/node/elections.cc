@@ -177,7 +177,7 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
                              std::to_string(config.id.version) + ", " +
                              std::to_string(config.members.size()) + " voters";
     note(NoteLevel::info, "this node votes", {{"database", site_.layout.db}, {"voters", what}});
-    TANIST_TRY(audit(site_.layout, {"tanistd", "voters", site_.layout.db, what}));
+    audit_or_warn(site_.layout, {"tanistd", "voters", site_.layout.db, what});
     missing_.clear();
     show_list_write(site_.layout, ok_status());
     return start();

@@ -58,8 +58,8 @@ Result<bool> take_voting_key(const Layout& layout, const failover::Config& voter
     TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
     TANIST_TRY(sync_directory(layout.directory));
     self = next.key();
-    TANIST_TRY(audit(layout, {"tanistd", "keys rotate", layout.db,
-                              "votes and signs with key " + to_string(self)}));
+    audit_or_warn(layout, {"tanistd", "keys rotate", layout.db,
+                           "votes and signs with key " + to_string(self)});
     return true;
 }
 

@@ -71,12 +71,11 @@ void JoinHandler::join(const Incoming& incoming, const Envelope& envelope, const
                         to_string(join.node) + ", after key " + to_string(invitation_->used_by) +
                         " had used it; one of the two was not meant to have it");
     }
-    Status kept = audit(peer_auth_.layout(), {.who = who,
-                                              .what = "join",
-                                              .target = peer_auth_.layout().db,
-                                              .result = joined ? "done" : joined.error().message,
-                                              .by_peer = true});
-    if (!kept) note(NoteLevel::warning, "the audit log cannot be written", {});
+    audit_or_warn(peer_auth_.layout(), {.who = who,
+                                        .what = "join",
+                                        .target = peer_auth_.layout().db,
+                                        .result = joined ? "done" : joined.error().message,
+                                        .by_peer = true});
     if (!joined) {
         return peer_auth_.refuse(
             incoming.from, envelope,

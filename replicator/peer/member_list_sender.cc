@@ -10,10 +10,6 @@ namespace {
 
 constexpr Nanos kSendListEvery = 1s;  // until the member keeps it
 
-void log_failure(const char* what, const Status& outcome) {
-    if (!outcome) note(NoteLevel::error, what, {{"reason", outcome.error().message}});
-}
-
 }  // namespace
 
 bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key) const {
@@ -70,14 +66,14 @@ bool MemberListSender::takes(const MemberLink& member, const Body& body) {
     // Each announcement costs syncs on the shipping thread.
     if (++sent_[member.link].new_keys > kNewKeysMax) return true;
     Status entered = enter_new_key(member.server, *announced);
-    log_failure("a member's new key was refused", entered);
-    Status kept =
-        audit(peer_auth_.layout(), {.who = "key " + to_string(member.server),
-                                    .what = "keys rotate",
-                                    .target = to_string(announced->key),
-                                    .result = entered ? "announced" : entered.error().message,
-                                    .by_peer = true});
-    log_failure("the audit log cannot be written", kept);
+    if (!entered)
+        note(NoteLevel::error, "a member's new key was refused",
+             {{"reason", entered.error().message}});
+    audit_or_warn(peer_auth_.layout(), {.who = "key " + to_string(member.server),
+                                        .what = "keys rotate",
+                                        .target = to_string(announced->key),
+                                        .result = entered ? "announced" : entered.error().message,
+                                        .by_peer = true});
     send_list(member);
     return true;
 }

@@ -47,11 +47,11 @@ Status audit(const Layout& layout, const AuditEntry& entry) {
 
 void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
                    const Status& outcome, const std::string& who) {
-    Status written = audit(layout, {.who = who,
-                                    .what = what,
-                                    .target = target,
-                                    .result = outcome ? "done" : outcome.error().message});
-    if (!written) {
+    audit_or_warn(layout, {who, what, target, outcome ? "done" : outcome.error().message});
+}
+
+void audit_or_warn(const Layout& layout, const AuditEntry& entry) {
+    if (const Status written = audit(layout, entry); !written) {
         note(NoteLevel::warning, "the audit log cannot be written",
              {{"reason", written.error().message}});
     }

@@ -32,10 +32,11 @@ struct AuditEntry {
 };
 
 Status audit(const Layout& layout, const AuditEntry& entry);
+// For a change that has happened. A failure to write becomes a note, not an error of that change.
+void audit_or_warn(const Layout& layout, const AuditEntry& entry);
 // "uid 1000 (anna)", plus the user who called sudo.
 std::string local_user();
-// Calls audit() with `result` from the outcome. A failure to write becomes a note, not an error of
-// the command.
+// Calls audit_or_warn() with `result` from the outcome.
 void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
                    const Status& outcome, const std::string& who = local_user());
 // Appends with one write, durably.
