@@ -58,6 +58,17 @@ def a_voter_repeats_the_load_of_its_new_key(lab):
 
 
 @case
+def a_voter_repeats_the_sync_of_its_new_key(lab):
+    fail_after_new_key(lab, 'b', '0 fsync:*/b/.group-tanist', *AUTOMATIC)
+
+
+@case
+def a_voter_repeats_the_change_of_its_key(lab):
+    with rotation(lab, 'b', *AUTOMATIC) as rotate:
+        os.symlink('0 open:*/b/*/promise', 'fails'), rotate(), recover()
+
+
+@case
 def a_leader_without_an_audit_log_repeats_no_change_of_the_voters(lab):
     elect(lab, 'abc', 'durable:1'), lab.streams('a', 2), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b', 2)
     os.remove('b' + OWN + 'audit.log'), os.mkdir('b' + OWN + 'audit.log'), lab.start('d'), lab.add('b', 'd')
