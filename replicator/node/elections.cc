@@ -226,6 +226,9 @@ Status Elections::store_suspicion() {
 
 Status Elections::start() {
     const failover::Config config = TANIST_TRY(config_of(list()));
+    // After a failed read, list() has the former voters. A host would keep them until the next
+    // list.
+    if (config.id < list_id_) return Error{Errc::io, site_.layout.members() + " cannot be read"};
     if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
     if (TANIST_TRY(take_voting_key(site_.layout, config, self_))) key_changed_();
     if (role_.replica() && role_.replica()->had_all()) log_is_suspect_ = false;

@@ -68,6 +68,26 @@ def a_voter_repeats_the_change_of_its_key(lab):
         os.symlink('0 open:*/b/*/promise', 'fails'), rotate(), recover()
 
 
+@contextlib.contextmanager
+def traced(lab, node, *options):
+    """For calls that the failing disk lacks. strace counts the calls of each thread apart."""
+    if not shutil.which('strace') or os.getuid() != 0:
+        raise Skipped('it must run strace as root')
+    tracer = lab.spawn(['strace', '-f', '-p', str(lab.nodes[node].pid), *options], 'strace.log')
+    eventually(lambda: 'attached' in open('strace.log').read())
+    yield
+    eventually(lambda: 'INJECTED' in open('strace.log').read()), tracer.terminate(), tracer.wait()
+
+
+@case
+def a_voter_repeats_the_read_of_its_new_voters(lab):
+    with lab.failing_disk(REMOVALS_HANG='hang'):
+        elect(lab, 'abc', 'durable:1'), os.symlink('/c/*/forgot-voters', 'hang'), lab.start('d'), lab.add(lab.leader(), 'd')
+    eventually(lambda: os.path.exists('hang.seen'))
+    with traced(lab, 'c', '-P', os.path.abspath('c' + OWN + 'members'), '-e', 'inject=pread64:error=EIO:when=1..4'):
+        os.remove('hang'), eventually(lambda: voters(lab, 'c') == 4)
+
+
 @case
 def a_leader_without_an_audit_log_repeats_no_change_of_the_voters(lab):
     elect(lab, 'abc', 'durable:1'), lab.streams('a', 2), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b', 2)
