@@ -66,6 +66,11 @@ bool MemberListSender::takes(const MemberLink& member, const Body& body) {
     // Each announcement costs syncs on the shipping thread.
     if (++sent_[member.link].new_keys > kNewKeysMax) return true;
     Status entered = enter_new_key(member.server, *announced);
+    if (!entered && entered.error().code != Errc::refused) {
+        show_list_write(peer_auth_.layout(), entered);
+        sent_[member.link].kept = false;  // the member answers each list with its announcement
+        return true;
+    }
     if (!entered)
         note(NoteLevel::error, "a member's new key was refused",
              {{"reason", entered.error().message}});
@@ -158,6 +163,7 @@ void MemberListSender::maintain(const std::vector<Member>& members,
         finish_own();
         begin_own();
         for (const MemberLink& member : links) {
+            end_rotation(member.server);
             if (host_ != nullptr && host_->seeks_voters()) ask(member);
         }
     }

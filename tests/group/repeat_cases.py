@@ -89,6 +89,20 @@ def a_voter_repeats_the_read_of_its_new_voters(lab):
 
 
 @case
+def a_primary_repeats_the_write_of_an_announced_key(lab):
+    with rotation(lab, 'b') as rotate:
+        os.symlink('0 open:*/a/*/members.new-*', 'fails'), rotate(), recover()
+
+
+@case
+def a_primary_repeats_the_removal_of_an_old_key(lab):
+    with rotation(lab, 'b') as rotate:
+        with stopped_after_rename(lab, 'b', '/identity', rotate):
+            os.symlink('0 open:*/a/*/members.new-*', 'fails')
+        recover()
+
+
+@case
 def a_leader_without_an_audit_log_repeats_no_change_of_the_voters(lab):
     elect(lab, 'abc', 'durable:1'), lab.streams('a', 2), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b', 2)
     os.remove('b' + OWN + 'audit.log'), os.mkdir('b' + OWN + 'audit.log'), lab.start('d'), lab.add('b', 'd')
