@@ -55,7 +55,8 @@ struct Binder {
     std::unique_ptr<ConnectionLimiter>
         limiter;  // secured TCP endpoints only; libzmq uses its socket
     bool bound = true;
-    int tries = 0;  // attempts to bind again
+    bool is_outdated = false;  // its renewal has failed, so it may have a former key of this node
+    int tries = 0;             // attempts to bind again
     News news;
 };
 
@@ -335,6 +336,7 @@ class ZmqLink final : public Link {
     Nanos watch_binders(Nanos longest) {
         const bool checks_paths = path_checks_.allows(boot_now());
         for (Binder& binder : binders_) {
+            if (checks_paths && binder.is_outdated) renew(&binder - binders_.data());
             if (checks_paths && binder.bound) restore_path(binder);
             if (!binder.bound && !try_bind(binder)) longest = std::min(longest, kBindAgain);
             watch(binder.socket, binder.news, longest);
@@ -425,16 +427,17 @@ class ZmqLink final : public Link {
     // Replaces the socket of an endpoint. All connections of the old socket are closed.
     void renew(size_t index) {
         Binder& binder = binders_[index];
-        peers_.forget_all_of(index);
-        binder.bound = false;
+        // The repetitions must not end the sessions that the old socket has got since.
+        if (!std::exchange(binder.is_outdated, true)) peers_.forget_all_of(index);
         binder.news = {};
-        binder.tries = 0;
         try {
             binder.socket = make_binder(binder);  // closes the old one
         } catch (const zmq::error_t&) {
-            binder.bound = true;  // the old socket stays; each message's key is checked anyway
-            return;
+            return;  // the old socket stays; each message's key is checked anyway
         }
+        peers_.forget_all_of(index);
+        binder.is_outdated = binder.bound = false;
+        binder.tries = 0;
         try_bind(binder);
     }
 

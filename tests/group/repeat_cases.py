@@ -89,6 +89,12 @@ def a_voter_repeats_the_read_of_its_new_voters(lab):
 
 
 @case
+def a_replica_repeats_the_renewal_of_its_socket(lab):
+    with rotation(lab, 'b') as rotate, traced(lab, 'b', '-e', 'trace=eventfd2', '-e', 'inject=eventfd2:error=EMFILE'):
+        rotate(), eventually(lambda: 'has a new key' in open('b.log').read())
+
+
+@case
 def a_primary_repeats_the_write_of_an_announced_key(lab):
     with rotation(lab, 'b') as rotate:
         os.symlink('0 open:*/a/*/members.new-*', 'fails'), rotate(), recover()
