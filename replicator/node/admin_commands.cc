@@ -47,6 +47,7 @@ void audit_answer(const Layout& layout, const OperatorCommand& command, const Js
 
 // The endpoint's text is valid only while the endpoint lives.
 Status AdminCommands::start() {
+    if (socket_thread_.joinable()) return ok_status();
     auto endpoint = AdminEndpoint::in(layout_.directory);
     auto link = TANIST_TRY(endpoint ? Link::create() : endpoint.error());
     TANIST_TRY(link->bind(endpoint->text()));

@@ -27,7 +27,7 @@ class AdminCommands {
     AdminCommands(const Layout& layout, const PeerAuth& keys, Mailbox<NodeOrder>& orders)
         : layout_(layout), keys_(keys), orders_(orders) {}
     ~AdminCommands() { stop(); }
-    // Opens the admin socket. Without it, commands over the network still work.
+    // Opens the admin socket, unless it is open. Without it, commands over the network still work.
     Status start();
     // Finishes the running command about members. Later commands are not answered. Idempotent.
     void stop();

@@ -155,10 +155,22 @@ Status Node::start_threads() {
     if (role_.role() == Role::replica)
         static_cast<void>(keep_archive_rule(layout_, options_.settings));
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
-    if (const Status opened = commands_.start(); !opened)
-        note(NoteLevel::warning, "no commands are taken", {{"reason", opened.error().message}});
+    open_admin_socket();
     thread_ = std::thread([this] { run(); });
     return ok_status();
+}
+
+void Node::open_admin_socket() {
+    show_step(Topic::commands, "no local commands are taken: ", commands_.start());
+}
+
+// No event brings these steps again.
+void Node::repeat_failed_steps() { open_admin_socket(); }
+
+void Node::show_step(Topic topic, const std::string& effect, const Status& outcome) {
+    const std::string sentence = outcome ? "" : effect + outcome.error().message;
+    if (!outcome && control_.notice(topic).empty()) note(NoteLevel::warning, sentence);
+    control_.set_notice(topic, sentence);
 }
 
 void Node::handle(node_order::Command& command) {
@@ -181,6 +193,8 @@ void Node::run() {
         elections_.maintain(handover_.is_busy() || handover_.is_leaving() || stopping_.load());
         change_.maintain();
         handover_.maintain();
+        if (!handover_.is_busy() && repeats_.allows(boot_now()) && !lost_its_directory())
+            repeat_failed_steps();
     }
 }
 

@@ -57,6 +57,9 @@ class Node final : RoleHost {
     void delete_old_copies(Nanos keep);
     Status bind();
     Status start_threads();
+    void open_admin_socket();
+    void repeat_failed_steps();
+    void show_step(Topic topic, const std::string& effect, const Status& outcome);
     void run();
     Refuse refusal_of(const Hello& hello, Epoch theirs, Epoch ours);
 
@@ -116,6 +119,7 @@ class Node final : RoleHost {
                              commands_.wake_network();
                          }};
     Handover handover_{site_, role_, change_, elections_};
+    RateLimit repeats_{2s};  // of the node thread
     std::atomic<bool> stopping_{false};
     std::thread thread_;  // the node thread
 };

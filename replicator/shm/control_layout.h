@@ -255,6 +255,7 @@ enum class Topic : uint32_t {
     archive_disk = 26,    // the archive's disk is recorded
     deletion = 27,        // all expired copies are deleted
     checksums = 28,       // only the next role
+    commands = 29,        // the admin socket is open
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

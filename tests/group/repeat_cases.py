@@ -113,3 +113,10 @@ def a_leader_without_an_audit_log_repeats_no_change_of_the_voters(lab):
     elect(lab, 'abc', 'durable:1'), lab.streams('a', 2), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b', 2)
     os.remove('b' + OWN + 'audit.log'), os.mkdir('b' + OWN + 'audit.log'), lab.start('d'), lab.add('b', 'd')
     eventually(lambda: voters(lab, 'd') == 4)
+
+
+@case
+def a_daemon_repeats_the_bind_of_its_admin_socket(lab):
+    create(A), lab.must('init', A), os.mkdir(A + '-tanist/admin.sock'), start(lab, 'a')
+    os.rmdir(A + '-tanist/admin.sock')
+    eventually(lambda: os.path.exists(A + '-tanist/admin.sock') and not lab.problems(A)), lab.must('fence', A)
