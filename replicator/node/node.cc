@@ -150,10 +150,7 @@ Status Node::start_threads() {
     }
     TANIST_TRY(change_.start());
     role_.run_missed_hooks();
-    // The log has accepted the key, so `tanist` and later starts may use it. A primary's engine
-    // writes this file itself, and reports a failure.
-    if (role_.role() == Role::replica)
-        static_cast<void>(keep_archive_rule(layout_, options_.settings));
+    keep_replica_rule();
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
     open_admin_socket();
     thread_ = std::thread([this] { run(); });
@@ -164,8 +161,21 @@ void Node::open_admin_socket() {
     show_step(Topic::commands, "no local commands are taken: ", commands_.start());
 }
 
+// The log has accepted the key, so `tanist` and later starts may use it. A primary's engine writes
+// this file itself.
+void Node::keep_replica_rule() {
+    if (!owes_rule_ || role_.role() != Role::replica) return;
+    const Status kept = keep_archive_rule_unless_newer(layout_, options_.settings);
+    owes_rule_ = !kept;
+    show_step(Topic::rule,
+              "commands and later starts will not know this daemon's settings: ", kept);
+}
+
 // No event brings these steps again.
-void Node::repeat_failed_steps() { open_admin_socket(); }
+void Node::repeat_failed_steps() {
+    keep_replica_rule();
+    open_admin_socket();
+}
 
 void Node::show_step(Topic topic, const std::string& effect, const Status& outcome) {
     const std::string sentence = outcome ? "" : effect + outcome.error().message;

@@ -58,6 +58,7 @@ class Node final : RoleHost {
     Status bind();
     Status start_threads();
     void open_admin_socket();
+    void keep_replica_rule();
     void repeat_failed_steps();
     void show_step(Topic topic, const std::string& effect, const Status& outcome);
     void run();
@@ -119,6 +120,7 @@ class Node final : RoleHost {
                              commands_.wake_network();
                          }};
     Handover handover_{site_, role_, change_, elections_};
+    bool owes_rule_ = true;  // of the node thread
     RateLimit repeats_{2s};  // of the node thread
     std::atomic<bool> stopping_{false};
     std::thread thread_;  // the node thread

@@ -120,3 +120,10 @@ def a_daemon_repeats_the_bind_of_its_admin_socket(lab):
     create(A), lab.must('init', A), os.mkdir(A + '-tanist/admin.sock'), start(lab, 'a')
     os.rmdir(A + '-tanist/admin.sock')
     eventually(lambda: os.path.exists(A + '-tanist/admin.sock') and not lab.problems(A)), lab.must('fence', A)
+
+
+@case
+def a_replica_repeats_the_write_of_its_settings(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        os.symlink('0 open:*/b/*/archive-rule.new-*', 'fails'), sealed_pair(lab), insert(lab.waiting(A), 2), recover()
+    eventually(lambda: 'error' not in lab.tanist('log', 'verify', B))
