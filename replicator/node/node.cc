@@ -6,6 +6,7 @@
 #include "failover/core/values/message.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/group/saved_copies.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/log_key.h"
@@ -173,6 +174,8 @@ void Node::keep_replica_rule() {
 
 // No event brings these steps again.
 void Node::repeat_failed_steps() {
+    if (role_.engine() && role_.file().role == Role::primary && !role_.file().mark_pending)
+        keep_primary_endpoint(layout_, own_endpoint());
     keep_replica_rule();
     open_admin_socket();
 }

@@ -64,6 +64,7 @@ void ReplicaLoop::run() {
         publish_view();
         if (!file_polls_.allows(polled)) continue;
         report_diverged();
+        if (owes_endpoints_) record_primary();
         shared_.refresh_differs();
     }
 }
@@ -324,10 +325,11 @@ void ReplicaLoop::refuse_sync(const Error& why) {
 }
 
 void ReplicaLoop::record_primary() {
-    keep_reached_at(shared_.layout, shared_.host->own_endpoint());
+    owes_endpoints_ = !keep_reached_at(shared_.layout, shared_.host->own_endpoint());
     const std::string name = receiver_->view().primary_name;
     for (const Member& member : peer_auth_->list().nodes) {
-        if (member.name == name) keep_primary_endpoint(shared_.layout, member.endpoint);
+        if (member.name == name)
+            owes_endpoints_ |= !keep_primary_endpoint(shared_.layout, member.endpoint);
     }
 }
 

@@ -78,6 +78,7 @@ class ReplicaLoop {
     File synced_file_;
     RateLimit synced_opens_{100ms};
     RateLimit file_polls_{500ms};
+    bool owes_endpoints_ = false;                    // record_primary() has failed
     std::pair<uint64_t, size_t> diverged_reported_;  // session, sets
     Instant promised_poll_;
     std::thread thread_;

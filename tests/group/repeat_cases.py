@@ -127,3 +127,14 @@ def a_replica_repeats_the_write_of_its_settings(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         os.symlink('0 open:*/b/*/archive-rule.new-*', 'fails'), sealed_pair(lab), insert(lab.waiting(A), 2), recover()
     eventually(lambda: 'error' not in lab.tanist('log', 'verify', B))
+
+
+def primary_of(lab, path):
+    return lab.connect(path).execute('SELECT tanist_primary()').fetchone()[0]
+
+
+@case
+def each_node_repeats_the_write_of_its_primarys_endpoint(lab):
+    two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 open:*/primary.new-*', 'fails'), lab.must('switchover', A)
+    eventually(lambda: lab.must('status', A)['member_list']['epoch'] == 2), insert(lab.waiting(B), 2), recover()
+    eventually(lambda: primary_of(lab, A) == primary_of(lab, B) == lab.endpoint('b'))
