@@ -1,5 +1,6 @@
 #include "replicator/process/hook_runner.h"
 
+#include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/process/run_command.h"
@@ -27,18 +28,21 @@ void HookRunner::run() {
         // Read before the queue: everything queued before the close must run.
         const bool closed = posted_.closed();
         const auto posted = posted_.wait(1s);
-        for (const auto& [facts, primacy] : posted) {
-            if (facts.event == HookEvent::promote && primacy != primacy_.load())
-                note(NoteLevel::warning, "on_promote is skipped, because that role has ended",
-                     {{"lost_commits", std::to_string(facts.lost_commits)}});
-            else
-                run_one(facts);
+        for (const Posted& one : posted) {
+            for (RateLimit errors{1min}; !try_hook(one, errors) && !posted_.closed();)
+                pause_for(200ms);
         }
         if (posted.empty() && closed) return;
     }
 }
 
-void HookRunner::run_one(const HookFacts& facts) {
+bool HookRunner::try_hook(const Posted& posted, RateLimit& errors) {
+    const HookFacts& facts = posted.facts;
+    if (facts.event == HookEvent::promote && posted.primacy != primacy_.load()) {
+        note(NoteLevel::warning, "on_promote is skipped, because that role has ended",
+             {{"lost_commits", std::to_string(facts.lost_commits)}});
+        return true;
+    }
     const std::string name = std::string("on_") + to_string(facts.event);
     const CommandWatch watch = {
         .said =
@@ -52,11 +56,13 @@ void HookRunner::run_one(const HookFacts& facts) {
     const CommandEnd end = run_command(
         {command_of(settings_, facts.event), environment_of(facts), settings_.timeout}, watch);
     if (!end.not_run.empty()) {
-        note(NoteLevel::error, "hook not run", {{"hook", name}, {"reason", end.not_run}});
-        return;
+        if (errors.allows(boot_now()))
+            note(NoteLevel::error, "hook not run", {{"hook", name}, {"reason", end.not_run}});
+        return !end.may_start_later;
     }
     note(end.code == 0 && end.in_time ? NoteLevel::info : NoteLevel::warning, "hook ended",
          {{"hook", name}, {"exit_code", std::to_string(end.code)}});
+    return true;
 }
 
 }  // namespace tanist

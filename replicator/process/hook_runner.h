@@ -6,6 +6,7 @@
 #include <atomic>
 #include <thread>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/process/hook.h"
 
@@ -29,7 +30,7 @@ class HookRunner {
     };
 
     void run();
-    void run_one(const HookFacts& facts);
+    bool try_hook(const Posted& posted, RateLimit& errors);  // false: it may start later
 
     HookSettings settings_;
     Mailbox<Posted> posted_;

@@ -167,11 +167,17 @@ CommandEnd follow(pid_t pid, int output, Nanos limit, const CommandWatch& watch)
     }
 }
 
+CommandEnd not_started(int reason) {
+    return {.not_run = std::strerror(reason),
+            .may_start_later =
+                reason == EMFILE || reason == ENFILE || reason == EAGAIN || reason == ENOMEM};
+}
+
 }  // namespace
 
 CommandEnd run_command(const ShellCommand& command, const CommandWatch& watch) {
     std::array<int, 2> ends = {-1, -1};
-    if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return {std::strerror(errno)};
+    if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return not_started(errno);
     const OwnedFd output(ends[0]);
     OwnedFd input(ends[1]);
     // Commands expect a blocking output.
@@ -179,7 +185,7 @@ CommandEnd run_command(const ShellCommand& command, const CommandWatch& watch) {
     pid_t pid = -1;
     const int failed = spawn(command, input.get(), pid);
     input.close();
-    if (failed != 0) return {std::strerror(failed)};
+    if (failed != 0) return not_started(failed);
     return follow(pid, output.get(), command.limit, watch);
 }
 

@@ -26,9 +26,10 @@ struct CommandWatch {
 };
 
 struct CommandEnd {
-    std::string not_run;  // why the command did not start; "": it ran
-    int code = 0;         // exit code, or 128 + signal
-    bool in_time = true;  // false: the command had to be ended
+    std::string not_run;           // why the command did not start; "": it ran
+    int code = 0;                  // exit code, or 128 + signal
+    bool in_time = true;           // false: the command had to be ended
+    bool may_start_later = false;  // descriptors, processes or memory were lacking
 };
 
 CommandEnd run_command(const ShellCommand& command, const CommandWatch& watch);

@@ -138,3 +138,21 @@ def each_node_repeats_the_write_of_its_primarys_endpoint(lab):
     two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 open:*/primary.new-*', 'fails'), lab.must('switchover', A)
     eventually(lambda: lab.must('status', A)['member_list']['epoch'] == 2), insert(lab.waiting(B), 2), recover()
     eventually(lambda: primary_of(lab, A) == primary_of(lab, B) == lab.endpoint('b'))
+
+
+@contextlib.contextmanager
+def no_descriptors(lab, node):
+    before = resource.prlimit(pid := lab.nodes[node].pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (10, before[1]))
+    yield
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, before)
+
+
+@case
+def a_daemon_repeats_the_start_of_a_hook(lab):
+    create(A), lab.must('init', A), os.mkfifo('slow')
+    start(lab, 'a', '--on-fence', f'cat {lab.folder}/slow', '--on-promote', f'touch {lab.folder}/told', '--hook-timeout', '10min')
+    lab.must('fence', A), (slow := open('slow', 'w')), lab.must('unfence', A)
+    with no_descriptors(lab, 'a'):
+        slow.close(), eventually(lambda: 'hook not run' in open('a.log').read())
+    eventually(lambda: os.path.exists('told'))
