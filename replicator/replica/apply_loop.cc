@@ -211,7 +211,7 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     // The applier's connections may have the former file open.
     unpacker_.reset();
     applier_.reset();
-    if (!exists) follow_file();
+    if (!exists) follow_file({});
     if (Status anew = begin_anew(happened); !anew) {
         shared_.control.set_problem(Topic::database, anew.error().message);
     } else if (exists && !wal_is_lost_ && !intent_.fsync_failed()) {
@@ -249,9 +249,8 @@ void ApplyLoop::maintain_former_readers() {
 
 // Closes the descriptor of a file that has left the path, unless it has readers. A deleted file
 // would keep the space that its sync needs.
-void ApplyLoop::follow_file() {
-    Result<SharedLock> file = SharedLock::open(shared_.layout.db);
-    SharedLock former = std::exchange(file_, file ? std::move(*file) : SharedLock());
+void ApplyLoop::follow_file(SharedLock next) {
+    SharedLock former = std::exchange(file_, std::move(next));
     if (former.is_open() && former.others()) former_file_ = std::move(former);
     shared_.control->file_changes.fetch_add(1);
 }
@@ -273,9 +272,9 @@ Status ApplyLoop::open_applier(std::optional<RecentPages> recent) {
         Applier::open(shared_.api, shared_.layout.db, intent_, *reader_, std::move(*recent)));
     database_ = TANIST_TRY(stat_path(shared_.layout.db));
     wal_inodes_ = TANIST_TRY(wal_inodes(shared_.layout.db));
+    if (file_.id() != database_.id()) follow_file(TANIST_TRY(SharedLock::open(shared_.layout.db)));
     applier_ = std::move(opened);
     has_database_.store(true);
-    if (file_.id() != database_.id()) follow_file();
     outside_.follow(file_);
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.

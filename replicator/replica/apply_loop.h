@@ -68,7 +68,7 @@ class ApplyLoop {
     void end_turn();
     void maintain_database(bool idle);
     void give_up_database(const std::string& happened);
-    void follow_file();
+    void follow_file(SharedLock next);
     void maintain_former_readers();
     int64_t intent_written_ns() const;
     Status may_replace_file() const;

@@ -66,6 +66,7 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     if (wal_is_lost_ && file_.others())
         return sync_failed(
             {Errc::refused, not_ours_ + "; close its readers until the sync is done"});
+    if (!applier_ && file_.is_open() && !path_exists(shared_.layout.db)) follow_file({});
     if (std::exchange(wal_is_lost_, false)) static_cast<void>(open_applier());
     // The sync compares pages in the kernel's cache, so the disk must have the same ones.
     if (const Status synced = applier_ ? applier_->make_durable() : ok_status(); !synced)
@@ -206,6 +207,7 @@ void ApplyLoop::try_install() {
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
     new_file_ = sink_->new_file();
     if (new_file_) applier_.reset();
+    if (SharedLock file = sink_->take_published(); file.is_open()) follow_file(std::move(file));
     if (!installed) return install_failed(installed.error());
     sink_.reset();
     sync_reader_.reset();

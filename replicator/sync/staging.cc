@@ -220,6 +220,7 @@ Status Staging::become_database(uint32_t db_pages, const Announce& announce) {
     const std::string ready = copies ? copy_path() : pages_path();
     TANIST_TRY(give_permissions(ready));
     const FileStat file = TANIST_TRY(stat_path(ready));
+    SharedLock opened = TANIST_TRY(SharedLock::open(ready));
     TANIST_TRY(announce(file));
     // The new database must never be read together with the WAL of an older file.
     TANIST_TRY(remove_path(db_path_ + "-wal"));
@@ -227,6 +228,7 @@ Status Staging::become_database(uint32_t db_pages, const Announce& announce) {
     TANIST_TRY(remove_path(db_path_ + "-journal"));
     TANIST_TRY(sync_directory(directory_of(db_path_)));
     TANIST_TRY(rename_path(ready, db_path_));
+    published_ = std::move(opened);
     TANIST_TRY(sync_directory(directory_of(db_path_)));
     return remove();
 }

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "replicator/os/file.h"
+#include "replicator/sqlite/shared_lock.h"
 #include "replicator/sync/staged_form.h"
 
 namespace tanist {
@@ -51,6 +52,8 @@ class Staging {
     // the finished file before any program can reach it. Its inode and mtime are durable then.
     using Announce = std::function<Status(const FileStat&)>;
     Status become_database(uint32_t db_pages, const Announce& announce);
+    // The file that has reached the database's path, also after an error. Not open: there is none.
+    SharedLock take_published() { return std::move(published_); }
     Status remove();
 
   private:
@@ -81,6 +84,7 @@ class Staging {
     uint64_t unwritten_bytes_ = 0;  // put since the last write-back began
     File pages_;
     File have_;
+    SharedLock published_;
     Bytes bits_;
 };
 

@@ -156,3 +156,13 @@ def a_daemon_repeats_the_start_of_a_hook(lab):
     with no_descriptors(lab, 'a'):
         slow.close(), eventually(lambda: 'hook not run' in open('a.log').read())
     eventually(lambda: os.path.exists('told'))
+
+
+@case
+def a_notice_names_the_readers_of_a_file_that_was_removed_right_after_its_install(lab):
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        create(A), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
+    with stopped_after_rename(lab, 'b', B, lambda: start(lab, 'a')):
+        (reader := stock(B).thing).execute('SELECT * FROM t').fetchall(), os.remove(B)
+    shows(B), eventually(lambda: 'restart its readers' in str(lab.must('status', B)['notice']))
+    reader.close(), eventually(lambda: not lab.must('status', B)['notice'])
