@@ -4,7 +4,7 @@
 #include <mutex>
 
 #include "replicator/base/text/shorten.h"
-#include "replicator/os/this_process/program.h"
+#include "replicator/os/this_process/process_table.h"
 #include "replicator/shm/sequence_word.h"
 
 namespace tanist {
@@ -59,40 +59,25 @@ class TopicText {
         const auto [topic, text] = join_sentences(all, text_.size() - 1);
         topic_.store(topic);
         write_text(sequence_, text_, text);
-        table().sentences.erase(key_);
-        if (!all.empty()) table().sentences.emplace(key_, std::move(all));
+        table_.content.erase(key_);
+        if (!all.empty()) table_.content.emplace(key_, std::move(all));
     }
 
   private:
     using Key = std::pair<Kind, std::string>;
-    struct Table {
-        const int process = process_id();
-        std::mutex mutex;  // guards `sentences`, and each write of a text
-        std::map<Key, Sentences> sentences;
-    };
-
-    // The table is never destroyed: an engine's thread may run while its application exits.
-    // A child of fork() makes its own, because it may have inherited a locked mutex.
-    static Table& table() {
-        static std::atomic<Table*> current{nullptr};
-        Table* table = current.load();
-        while (table == nullptr || table->process != process_id()) {
-            auto made = std::make_unique<Table>();
-            if (current.compare_exchange_strong(table, made.get())) table = made.release();
-        }
-        return *table;
-    }
+    using Texts = std::map<Key, Sentences>;
 
     // If another process has written the text, the whole of it counts for its first topic.
     Sentences read() const {
         const std::pair shown(topic_.load(), get_text(text_));
-        const auto own = table().sentences.find(key_);
-        const bool is_own = own != table().sentences.end() &&
-                            join_sentences(own->second, text_.size() - 1) == shown;
+        const auto own = table_.content.find(key_);
+        const bool is_own =
+            own != table_.content.end() && join_sentences(own->second, text_.size() - 1) == shown;
         return is_own ? own->second : Sentences{shown};
     }
 
-    const std::lock_guard<std::mutex> lock_{table().mutex};
+    ProcessTable<Texts>& table_ = process_table<Texts>();
+    const std::lock_guard<std::mutex> lock_{table_.mutex};  // also guards each write of a text
     const Key key_;
     std::atomic<Topic>& topic_;
     std::atomic<uint32_t>& sequence_;

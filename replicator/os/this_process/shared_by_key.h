@@ -1,12 +1,11 @@
 // Objects that all users of one key in a process share.
 #pragma once
 
-#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
 
-#include "replicator/os/this_process/program.h"
+#include "replicator/os/this_process/process_table.h"
 
 namespace tanist {
 
@@ -17,28 +16,18 @@ namespace tanist {
 // If a thread of the parent may have been using an object, put the process id into its key.
 template <class T, class Key, class... Arguments>
 std::shared_ptr<T> shared_by_key(const Key& key, Arguments... arguments) {
-    struct Table {
-        const int64_t process = process_id();
-        std::mutex mutex;
+    struct Content {
         std::map<Key, std::weak_ptr<T>> objects;
         size_t sweep_at = 0;  // entries
     };
-    static std::atomic<Table*> current{nullptr};
-    Table* table = current.load();
-    while (table == nullptr || table->process != process_id()) {
-        auto made = std::make_unique<Table>();
-        if (table != nullptr) {
-            if (const std::unique_lock lock{table->mutex, std::try_to_lock})
-                made->objects = table->objects;
-        }
-        if (current.compare_exchange_strong(table, made.get())) table = made.release();
+    ProcessTable<Content>& table = process_table<Content>();
+    const std::lock_guard lock(table.mutex);
+    auto& [objects, sweep_at] = table.content;
+    if (objects.size() >= sweep_at) {
+        std::erase_if(objects, [](const auto& entry) { return entry.second.expired(); });
+        sweep_at = 2 * objects.size();
     }
-    const std::lock_guard lock(table->mutex);
-    if (table->objects.size() >= table->sweep_at) {
-        std::erase_if(table->objects, [](const auto& entry) { return entry.second.expired(); });
-        table->sweep_at = 2 * table->objects.size();
-    }
-    std::weak_ptr<T>& entry = table->objects[key];
+    std::weak_ptr<T>& entry = objects[key];
     std::shared_ptr<T> object = entry.lock();
     if (!object) entry = object = std::make_shared<T>(arguments...);
     return object;

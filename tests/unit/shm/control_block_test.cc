@@ -358,3 +358,21 @@ TEST_CASE("control: a long path hides no second problem") {
     engine.set_problem(Topic::vote, "no ballot");
     CHECK(engine.problem() == ".../a/x.db is full; also: no ballot");
 }
+
+// The heap of a sanitizer may be locked at a fork.
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+TEST_CASE("control: a child of fork() sets a problem although its parent was reading one") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    const std::jthread reader([&](const std::stop_token& stop) {
+        while (!stop.stop_requested()) engine.problem(Topic::vote);
+    });
+    for (int round = 0; round < 50; ++round) {
+        const pid_t child = ::fork();
+        if (child == 0)
+            ::alarm(60), engine.set_problem(Topic::log, std::to_string(round)), ::_exit(0);
+        ::waitpid(child, nullptr, 0);
+        REQUIRE(engine.problem() == std::to_string(round));
+    }
+}
+#endif
