@@ -7,8 +7,10 @@ def voters(lab, node):
 
 
 def elect(lab, nodes, ack, **settings):
+    """Returns the nodes, the leader first. If the founder has lost the lead, as under load, it is the last."""
     create('a/x.db'), lab.cluster(nodes, *AUTOMATIC, ack=ack, **settings)
-    eventually(lambda: all(voters(lab, node) == len(nodes) for node in nodes)), lab.leader()
+    eventually(lambda: all(voters(lab, node) == len(nodes) for node in nodes))
+    return (leader := lab.leader()) + (nodes[1:] + nodes[0]).replace(leader, '')
 
 
 def restart_with(lab, node, **settings):
@@ -24,14 +26,15 @@ def commit_in(lab, node, timeout):
 
 def remove(lab, primary, nodes):
     for node in nodes:
-        lab.must('members', 'remove', primary, node)
+        lab.must('members', 'remove', primary, lab.endpoint(node))
 
 
 @case
 def voters_get_their_k_from_a_primary_with_weaker_settings(lab):
-    elect(lab, 'abc', 'durable:2'), restart_with(lab, 'b', ack='durable:1'), lab.streams('a', 2)
-    lab.must('switchover', 'a', '--to', 'b'), lab.leader(), lab.streams('b', 2), lab.kill('c')
-    assert commit_in(lab, 'b', '1s') == UNCONFIRMED
+    a, b, c = elect(lab, 'abc', 'durable:2')
+    restart_with(lab, b, ack='durable:1'), lab.streams(a, 2)
+    lab.must('switchover', a, '--to', lab.endpoint(b)), lab.leader(), lab.streams(b, 2), lab.kill(c)
+    assert commit_in(lab, b, '1s') == UNCONFIRMED
 
 
 @case
@@ -44,26 +47,30 @@ def voters_get_their_k_until_they_know_that_the_majority_has_shrunk(lab):
 
 @case
 def voters_that_were_founded_without_ack_say_so_to_a_durable_primary(lab):
-    elect(lab, 'abc', 'async'), restart_with(lab, 'b', ack='durable:1'), lab.streams('a', 2)
-    lab.must('switchover', 'a', '--to', 'b')
-    eventually(lambda: 'founded without' in str(lab.must('status', 'b')['problem']))
+    a, b, c = elect(lab, 'abc', 'async')
+    restart_with(lab, b, ack='durable:1'), lab.streams(a, 2)
+    lab.must('switchover', a, '--to', lab.endpoint(b))
+    eventually(lambda: 'founded without' in str(lab.must('status', b)['problem']))
 
 
 @case
 def voters_without_ack_say_that_a_majority_may_lack_a_connections_durable_commit(lab):
-    elect(lab, 'abcvw', 'async'), insert(lab.waiting('a/x.db'), 1)
-    eventually(lambda: 'founded without' in lab.problems('a'))
+    a, *_ = elect(lab, 'abcvw', 'async')
+    insert(lab.waiting(a + '/x.db'), 1)
+    eventually(lambda: 'founded without' in lab.problems(a))
 
 
 @case
 def voters_say_that_an_election_may_lose_the_commits_of_a_connection_with_a_weaker_rule(lab):
-    elect(lab, 'abcde', 'durable:2'), insert(lab.waiting('a/x.db', 'durable:1'), 1)
-    eventually(lambda: 'waits only for durable:1' in lab.problems('a'))
+    a, *_ = elect(lab, 'abcde', 'durable:2')
+    insert(lab.waiting(a + '/x.db', 'durable:1'), 1)
+    eventually(lambda: 'waits only for durable:1' in lab.problems(a))
 
 
 def two_of_five_leave(lab, ack, are_dead):
-    elect(lab, 'abcde', ack), lab.kill(*'de' * are_dead), remove(lab, 'a', 'de')
-    eventually(lambda: voters(lab, 'a') == 3 and not commit_in(lab, 'a', '5s'))
+    a, b, c, d, e = elect(lab, 'abcde', ack)
+    lab.kill(*(d + e) * are_dead), remove(lab, a, d + e)
+    eventually(lambda: voters(lab, leader := lab.leader()) == 3 and not commit_in(lab, leader, '5s'))
 
 
 @case
@@ -83,11 +90,12 @@ def voters_drop_two_members_that_run(lab):
 
 @case
 def voters_stay_as_they_are_if_no_election_could_follow(lab):
-    elect(lab, 'abcde', 'durable:1'), lab.kill('d', 'e')
-    eventually(lambda: sum((one['heard_seconds_ago'] or 0) > 4 for one in lab.must('status', 'a')['failover']['voters'] if not one['self']) == 2)
-    lab.start('f'), lab.add('a', 'f')
-    eventually(lambda: 'too few voters' in str(lab.must('status', 'a')))
-    assert not commit_in(lab, 'a', '5s')
+    a, b, c, d, e = elect(lab, 'abcde', 'durable:1')
+    lab.kill(d, e)
+    eventually(lambda: sum((one['heard_seconds_ago'] or 0) > 4 for one in lab.must('status', a)['failover']['voters'] if not one['self']) == 2)
+    lab.start('f'), lab.add(a, 'f')
+    eventually(lambda: 'too few voters' in str(lab.must('status', a)))
+    assert not commit_in(lab, a, '5s')
 
 
 @case
@@ -109,16 +117,18 @@ def voters_shrink_a_majority_step_by_step_and_raise_it_again(lab):
 
 @case
 def voters_replace_a_needed_replica_under_a_later_leader(lab):
-    elect(lab, 'abc', 'durable:2'), lab.must('switchover', 'a', '--to', 'b'), lab.leader(), lab.streams('b', 2)
-    lab.kill('a'), remove(lab, 'b', [lab.endpoint('a')]), lab.start('d'), lab.add('b', 'd')
-    eventually(lambda: not commit_in(lab, 'b', '1s'))
+    a, b, c = elect(lab, 'abc', 'durable:2')
+    lab.must('switchover', a, '--to', lab.endpoint(b)), lab.leader(), lab.streams(b, 2)
+    lab.kill(a), remove(lab, b, a), lab.start('d'), lab.add(b, 'd')
+    eventually(lambda: not commit_in(lab, b, '1s'))
 
 
 @case
 def voters_that_missed_the_end_of_a_pause_learn_it(lab):
-    is_paused = lambda: (lab.must('status', 'c')['failover'] or {}).get('policy', {}).get('paused')
-    elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), eventually(is_paused), lab.stop('c'), lab.must('resume', 'a')
-    lab.stop('a'), lab.start('a'), lab.leader(), lab.start('c'), eventually(lambda: is_paused() is False)
+    is_paused = lambda: (lab.must('status', c)['failover'] or {}).get('policy', {}).get('paused')
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.must('pause', a), eventually(is_paused), lab.stop(c), lab.must('resume', a)
+    lab.stop(a), lab.start(a), lab.leader(), lab.start(c), eventually(lambda: is_paused() is False)
     lab.kill(lab.leader()), lab.leader()
 
 
