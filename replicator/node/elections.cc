@@ -170,6 +170,9 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
         std::lock_guard lock(mutex_);
         list_id_ = config.id;
     }
+    TANIST_TRY(remove_path(site_.layout.forgot_voters()));
+    TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
+    if (TANIST_TRY(take_voting_key(site_.layout, config, self_))) key_changed_();
     const std::string what = "list " + std::to_string(config.id.epoch.value) + "." +
                              std::to_string(config.id.version) + ", " +
                              std::to_string(config.members.size()) + " voters";
@@ -177,9 +180,6 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
     audit_or_warn(site_.layout, {"tanistd", "voters", site_.layout.db, what});
     missing_.clear();
     show_list_write(site_.layout, ok_status());
-    // This list never comes here again. So start() has each step that a voter needs: see revive().
-    TANIST_TRY(remove_path(site_.layout.forgot_voters()));
-    TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
     return start();
 }
 
@@ -225,14 +225,10 @@ Status Elections::store_suspicion() {
 }
 
 Status Elections::start() {
-    const failover::Config config = TANIST_TRY(config_of(list()));
-    // After a failed read, list() has the former voters. A host would keep them until the next
-    // list.
-    if (config.id < list_id_) return Error{Errc::io, site_.layout.members() + " cannot be read"};
-    if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
-    if (TANIST_TRY(take_voting_key(site_.layout, config, self_))) key_changed_();
     if (role_.replica() && role_.replica()->had_all()) log_is_suspect_ = false;
     if (log_is_suspect_) TANIST_TRY(store_suspicion());
+    const failover::Config config = TANIST_TRY(config_of(list()));
+    if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
     voters_ = voters_of(config, list_, voters_);
     return start_host();
 }

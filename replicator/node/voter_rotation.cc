@@ -49,19 +49,15 @@ Status keep_promise(const Layout& layout, const VoterList& before, const VoterLi
 }
 
 Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self) {
-    if (voters.members.empty() || voters.votes(self)) return false;
-    // An earlier call may have failed after the rename.
-    NodeKey key = TANIST_TRY(Identity::load(layout.identity())).key();
-    if (!voters.votes(key)) {
-        if (!TANIST_TRY(is_there(layout.next_identity()))) return false;
-        const NodeKey next = TANIST_TRY(Identity::load(layout.next_identity())).key();
-        if (!voters.votes(next)) return false;
-        TANIST_TRY(amend_hard_state(layout, key, {}, [&](auto& state) { state.node = next; }));
-        TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
-        key = next;
-    }
+    if (!path_exists(layout.next_identity())) return false;
+    auto present = TANIST_TRY(Identity::load(layout.identity()));
+    auto next = TANIST_TRY(Identity::load(layout.next_identity()));
+    if (voters.votes(present.key()) || !voters.votes(next.key())) return false;
+    TANIST_TRY(
+        amend_hard_state(layout, present.key(), {}, [&](auto& state) { state.node = next.key(); }));
+    TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
     TANIST_TRY(sync_directory(layout.directory));
-    self = key;
+    self = next.key();
     audit_or_warn(layout, {"tanistd", "keys rotate", layout.db,
                            "votes and signs with key " + to_string(self)});
     return true;
@@ -70,7 +66,7 @@ Result<bool> take_voting_key(const Layout& layout, const failover::Config& voter
 Status finish_key_change(const Layout& layout) {
     const Result<MemberList> list = read_member_list(layout);
     const failover::Config config = TANIST_TRY(list ? config_of(*list) : list.error());
-    NodeKey self = TANIST_TRY(Identity::load(layout.identity())).key();
+    NodeKey self;
     TANIST_TRY(take_voting_key(layout, config, self));
     return ok_status();
 }

@@ -57,17 +57,6 @@ def a_voter_repeats_the_load_of_its_new_key(lab):
     fail_after_new_key(lab, 'b', '0 open:*/b/*/identity', *AUTOMATIC)
 
 
-@case
-def a_voter_repeats_the_sync_of_its_new_key(lab):
-    fail_after_new_key(lab, 'b', '0 fsync:*/b/.group-tanist', *AUTOMATIC)
-
-
-@case
-def a_voter_repeats_the_change_of_its_key(lab):
-    with rotation(lab, 'b', *AUTOMATIC) as rotate:
-        os.symlink('0 open:*/b/*/promise', 'fails'), rotate(), recover()
-
-
 @contextlib.contextmanager
 def traced(lab, node, *options):
     """For calls that the failing disk lacks. strace counts the calls of each thread apart."""
@@ -77,15 +66,6 @@ def traced(lab, node, *options):
     eventually(lambda: 'attached' in open('strace.log').read())
     yield
     eventually(lambda: 'INJECTED' in open('strace.log').read()), tracer.terminate(), tracer.wait()
-
-
-@case
-def a_voter_repeats_the_read_of_its_new_voters(lab):
-    with lab.failing_disk(REMOVALS_HANG='hang'):
-        elect(lab, 'abc', 'durable:1'), os.symlink('/c/*/forgot-voters', 'hang'), lab.start('d'), lab.add(lab.leader(), 'd')
-    eventually(lambda: os.path.exists('hang.seen'))
-    with traced(lab, 'c', '-P', os.path.abspath('c' + OWN + 'members'), '-e', 'inject=pread64:error=EIO:when=1..4'):
-        os.remove('hang'), eventually(lambda: voters(lab, 'c') == 4)
 
 
 @case
@@ -166,3 +146,14 @@ def a_notice_names_the_readers_of_a_file_that_was_removed_right_after_its_instal
         (reader := stock(B).thing).execute('SELECT * FROM t').fetchall(), os.remove(B)
     shows(B), eventually(lambda: 'restart its readers' in str(lab.must('status', B)['notice']))
     reader.close(), eventually(lambda: not lab.must('status', B)['notice'])
+
+
+@case
+def a_leader_that_cannot_take_its_new_key_becomes_a_replica(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        keyed_cluster(lab, 'abc', *AUTOMATIC)
+    eventually(lambda: all(voters(lab, one) == 3 for one in 'abc')), (leader := lab.leader())
+    os.symlink(f'0 open:*/{leader}/*/identity.next', 'fails'), lab.must('keys', 'rotate', leader)
+    eventually(lambda: lab.must('status', leader)['role'] == 'replica')
+    os.remove('fails'), lab.stop(leader), lab.start(leader)
+    eventually(lambda: not any(map(knows_rotation, 'abc')), 'the rotation ends'), lab.streams(lab.leader(), 2)

@@ -45,7 +45,6 @@ Result<std::optional<failover::Config>> rotated_voters(const MemberList& list,
 Status keep_promise(const Layout& layout, const VoterList& before, const VoterList& after);
 // If `list` has this node's announced key instead of the present one, uses the new key from now on,
 // and sets `self` to it. The caller must tell the network thread. Requires: `list` is on the disk.
-// After an error, call it again with the same `self`.
 Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self);
 // Completes an interrupted key change, before anything is bound or opened.
 Status finish_key_change(const Layout& layout);
