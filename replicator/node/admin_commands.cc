@@ -52,12 +52,13 @@ Status AdminCommands::start() {
     auto link = TANIST_TRY(endpoint ? Link::create() : endpoint.error());
     TANIST_TRY(link->bind(endpoint->text()));
     TANIST_TRY(make_private(AdminEndpoint::path_in(layout_.directory)));
-    socket_thread_ =
-        std::thread([this, kept = *std::move(endpoint), bound = std::move(link)]() mutable {
-            serve_socket(*bound);
-            bound.reset();
-        });
-    return ok_status();
+    return try_thread([&] {
+        socket_thread_ =
+            std::thread([this, kept = *std::move(endpoint), bound = std::move(link)]() mutable {
+                serve_socket(*bound);
+                bound.reset();
+            });
+    });
 }
 
 void AdminCommands::stop() {
