@@ -33,10 +33,10 @@ Status apply_rule(const std::string& path, Names names, Settings& settings) {
     return ok_status();
 }
 
-std::string read_archive_rule(const Layout& layout) {
+Result<std::string> read_archive_rule(const Layout& layout) {
     constexpr uint64_t kRuleBytesMax = 64 << 10;
-    const Result<Bytes> bytes = read_file(layout.archive_rule(), kRuleBytesMax);
-    return bytes ? std::string(as_text(*bytes)) : "";
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.archive_rule(), kRuleBytesMax));
+    return std::string(as_text(bytes));
 }
 
 Settings file_of(const Settings& given) { return given.in_file ? *given.in_file : Settings{}; }
@@ -87,7 +87,7 @@ bool is_for_engine(std::string_view variable) {
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
     Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
     TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, settings));
-    settings.archive_rule = read_archive_rule(layout);
+    if (const auto stored = read_archive_rule(layout)) settings.archive_rule = *stored;
     TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, settings));
     return settings;
 }
@@ -103,8 +103,9 @@ Status keep_archive_rule(const Layout& layout, const Settings& settings) {
 }
 
 Status keep_archive_rule_unless_newer(const Layout& layout, const Settings& settings) {
-    const std::string now = read_archive_rule(layout);
-    const bool is_newer = !now.empty() && settings.archive_rule && now != *settings.archive_rule;
+    const Result<std::string> now = read_archive_rule(layout);
+    const bool is_newer =
+        now && !now->empty() && settings.archive_rule && *now != *settings.archive_rule;
     return is_newer ? ok_status() : keep_archive_rule(layout, settings);
 }
 

@@ -157,3 +157,11 @@ def a_leader_that_cannot_take_its_new_key_becomes_a_replica(lab):
     eventually(lambda: lab.must('status', leader)['role'] == 'replica')
     os.remove('fails'), lab.stop(leader), lab.start(leader)
     eventually(lambda: not any(map(knows_rotation, 'abc')), 'the rotation ends'), lab.streams(lab.leader(), 2)
+
+
+@case
+def a_failed_read_makes_no_former_settings_look_newer(lab):
+    start(lab, 'b', '--archive', lab.folder + '/one'), lab.stop('b')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        os.symlink('1 open:*b/*/archive-rule', 'fails'), start(lab, 'b', '--archive', lab.folder + '/two')
+    assert os.path.lexists('fails.seen') and '/two' in open(B + '-tanist/archive-rule').read()
