@@ -67,6 +67,7 @@ bool MemberListSender::takes(const MemberLink& member, const Body& body) {
     if (++sent_[member.link].new_keys > kNewKeysMax) return true;
     Status entered = enter_new_key(member.server, *announced);
     if (!entered && entered.error().code != Errc::refused) {
+        peer_auth_.report("a member's new key is not stored", entered.error().message);
         show_list_write(peer_auth_.layout(), entered);
         sent_[member.link].kept = false;  // the member answers each list with its announcement
         return true;
