@@ -63,6 +63,8 @@ std::string Receiver::State::why_second_is_refused(const ev::Received& event, co
                "it";
     }
     if (hello.node != primary || !session || now - heard > kKilledAfter) return "";
+    // An engine in a program ends without a message. Only a send shows that its connection is gone.
+    if (!copies.is_of_other_instance(from)) ack_at = now;
     return "another program is heard as the primary " + primary_name +
            "; if this goes on, one of the two is a copy";
 }

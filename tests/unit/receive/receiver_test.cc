@@ -238,6 +238,15 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a primary that was killed is let i
     CHECK(does<receiver_action::AppendAbandon>() != nullptr);  // the session opens
 }
 
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: only a successor makes it try the old connection") {
+    open_session();
+    hello(5, group, 2ull << kProcessBits << 32 | 7);
+    CHECK(sent<Ack>() == nullptr);
+    hello(5, group, 2ull << 32 | 7);
+    CHECK(sent<Refuse>() != nullptr);
+    CHECK(sent<Ack>() != nullptr);
+}
+
 TEST_CASE_FIXTURE(ReceiverFixture, "receiver: another group's primary is refused") {
     hello(5, GroupId{{3}});
     const Refuse* refuse = sent<Refuse>();
