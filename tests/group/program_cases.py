@@ -1,4 +1,6 @@
 """Programs without the extension, and those that reach a file by another way."""
+import mmap
+
 from groups import *
 
 
@@ -113,3 +115,15 @@ def a_backup_names_the_databases_whose_commits_it_lacks(lab):
     shows('b/x.db', 1, 2), lab.kill('a'), run('a/y.db', 'INSERT INTO t VALUES(2)')
     assert 'behind y.db: ' in str(lab.tanist('backup', 'a', 'stopped'))
     assert values('locked/y.db') == values('stopped/y.db') == [1]
+
+
+@case
+def doctor_reads_no_code_of_a_program_with_the_extension(lab):
+    def bytes_read():  # with those of children that have ended
+        return int(open('/proc/self/io').readline().split()[1])
+    create('a/x.db'), lab.cluster(), insert(db := lab.connect('a/x.db'), 1)
+    with open('code', 'w+b') as file, \
+            mmap.mmap(file.fileno(), file.truncate(1 << 28), mmap.MAP_PRIVATE, mmap.PROT_READ | mmap.PROT_EXEC) as code:
+        before = bytes_read()
+        lab.must('doctor', 'a')
+        assert bytes_read() - before < len(code)

@@ -45,8 +45,8 @@ struct Program {
     bool through_tanist = false;
     int sqlites_at_work = 0;
     bool loaded_tanist = false;
-    std::string replaced;  // a file of Tanist that it runs, and that is no longer installed
-    std::set<std::string> sqlites;  // loaded files that contain a copy of SQLite
+    std::string replaced;        // a file of Tanist that it runs, and that is no longer installed
+    std::set<std::string> code;  // the files that it runs, without the extension
 };
 
 // The name comes from another user's process. If it is a FIFO now, the open does not wait.
@@ -67,6 +67,13 @@ bool contains_sqlite(const std::string& path) {
         }
     }
     return false;
+}
+
+// Reads all of the program's code, which may be hundreds of megabytes.
+std::set<std::string> sqlites_of(const Program& program) {
+    std::set<std::string> files = program.code;
+    std::erase_if(files, [](const std::string& file) { return !contains_sqlite(file); });
+    return files;
 }
 
 // Compares inodes: in another container the file may have another path.
@@ -138,8 +145,8 @@ void read_mapped_code(const fs::path& process, Program& program) {
         if (path != file && (name == "tanist.so" || name == "tanistd")) program.replaced = path;
         if (name == "tanist.so") {
             program.loaded_tanist = true;
-        } else if (contains_sqlite(file)) {
-            program.sqlites.insert(file);
+        } else {
+            program.code.insert(file);
         }
     }
 }
@@ -157,8 +164,9 @@ bool has_sqlite_built_in(const Program& program) {
     const auto is_library = [](const std::string& file) {
         return fs::path(file).filename().string().starts_with("libsqlite3.so");
     };
-    const auto libraries = std::ranges::count_if(program.sqlites, is_library);
-    const bool has_other = static_cast<size_t>(libraries) < program.sqlites.size();
+    const std::set<std::string> sqlites = sqlites_of(program);
+    const auto libraries = std::ranges::count_if(sqlites, is_library);
+    const bool has_other = static_cast<size_t>(libraries) < sqlites.size();
     return has_other && (libraries == 0 || program.loaded_tanist);
 }
 
@@ -200,7 +208,7 @@ Finding judge(const Program& program, const Layout& layout, const Replication& n
     const bool is_engine = program.through_tanist && !program.loaded_tanist;
     if (program.sqlites_at_work > 1 && !(is_engine && layout.is_group())) {
         std::string copies;
-        for (const std::string& file : program.sqlites) {
+        for (const std::string& file : sqlites_of(program)) {
             copies += (copies.empty() ? "" : ", ") + file;
         }
         return {"processes", FindingLevel::fail,
