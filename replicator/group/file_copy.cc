@@ -19,8 +19,6 @@ namespace {
 // as many again, so that files with the same load do not all checkpoint at once.
 constexpr uint32_t kWriteBackFrames = 8;
 constexpr Nanos kWriteBackAgainAfter = std::chrono::seconds(1);
-// A connection costs as much as several writes without one. It pays only if commits come often.
-constexpr Nanos kBusyWithin = std::chrono::seconds(1);
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
 constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
@@ -331,8 +329,7 @@ Status FileCopy::save(FileView& view, const std::string& folder) {
 // Does what a connection would do from its open to its last close, but needs no wal-index. After a
 // kill or an error, the next connection finds the WAL and recovers it. False: nothing was written.
 Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const PageList& pages) {
-    const bool is_busy = Nanos(file_clock_ns() - known_.place.stamp.changed_ns) < kBusyWithin;
-    if ((is_busy && !avoids_connection_) || handle_ || pages.empty() ||
+    if (!avoids_connection_ || handle_ || pages.empty() ||
         pages.size() > kClosedWriteBytesMax / packed.page_bytes)
         return false;
     const Bytes frames = TANIST_TRY(make_wal(pack, packed, pages));

@@ -38,8 +38,7 @@ class FileCopy {
     Result<bool> update(Pack& pack, uint64_t bytes_max);
     // Whether these pages equal the pack's. Changes nothing.
     Result<bool> has_pages(Pack& pack, const PackedFile& packed, const PageList& pages);
-    // update() makes a small change without a connection if no program has the file open, and the
-    // file has not just changed. This call drops the second condition.
+    // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
     const KnownFile& known() const { return known_; }
     bool is_doubted() const { return doubted_; }

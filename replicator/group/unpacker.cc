@@ -13,6 +13,8 @@ namespace {
 constexpr uint64_t kOpenFilesMax = 1280;
 constexpr uint32_t kCompareStepBytes = 1u << 20;
 constexpr Nanos kCloseAfter = 2s;
+// A connection costs as much as several writes without one. It pays only if commits come often.
+constexpr Nanos kBusyWithin = 1s;
 constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
 constexpr Nanos kGivingWayLongest = 500us;
@@ -300,7 +302,8 @@ Status Unpacker::update_queue(bool gives_way, uint64_t bytes_max, size_t open_mo
             behind.due = now + RestartWait::kPollEvery;
         } else if (does_all || !behind.is_long) {
             FileCopy& copy = copy_of(name);
-            if (open_.size() > open_most) copy.avoid_connection();
+            const Nanos unchanged_for(file_clock_ns() - copy.known().place.stamp.changed_ns);
+            if (open_.size() > open_most || unchanged_for > kBusyWithin) copy.avoid_connection();
             updated(name, copy.update(*pack_, bytes_max));
         } else {
             begin_long_work(batch_from(name));
