@@ -86,7 +86,7 @@ def unfence_promises_no_writes_without_a_lease(lab):
 @case
 def no_switchover_begins_on_a_primary_that_is_still_opening(lab):
     two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), fail_last_write_of_b(lab, 'switchover', A)
-    assert 'takes no writes' in str(lab.tanist('switchover', B, '--dry-run'))
+    assert 'takes no writes just now' in str(lab.tanist('switchover', B, '--dry-run'))
 
 
 @case
