@@ -136,11 +136,16 @@ bool may_write(const failover::NodeView& view) {
     return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
 }
 
-// Returns what has kept this replica from applying for more than `stall`, or "". Its election would
-// end the old primary's epoch, and then fail.
-std::string why_apply_is_blocked(const Site& site, const RunningRole& role, Nanos stall) {
-    const bool stalls = role.replica() && Nanos(site.control->apply_stall_ns.load()) > stall;
-    return stalls ? why_unready_to_lead(site.layout, site.control) : "";
+// Returns what keeps this replica from writing its database, or "" as soon as nothing does. Its
+// election would end the old primary's epoch, and then fail.
+std::string await_writable(const Site& site) {
+    for (const Instant give_up = boot_now() + kElectionSlack;; pause_for(kHeartbeatPoll)) {
+        // A replica that applies checks a changed file by itself.
+        const bool stalls = site.control->apply_stall_ns.load() > 0;
+        std::string why =
+            stalls ? why_unready_to_lead(site.layout, site.control) : why_write_locked(site.layout);
+        if (why.empty() || boot_now() >= give_up) return why;
+    }
 }
 
 // Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a
@@ -296,6 +301,8 @@ void Handover::look_for_heartbeats(PromotionPlan& plan) {
 }
 
 PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
+    // This wait comes first, so that the members' answers are fresh.
+    const std::string unready = role_.replica() && !asked.force ? await_writable(site_) : "";
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
     const Epoch highest = ask_members(plan);
@@ -324,9 +331,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     if (leads && change_.is_fenced_by_operator())
         plan.impossible +=
             ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();
-    if (const std::string why = why_apply_is_blocked(site_, role_, 1s);
-        !why.empty() && !asked.force)
-        plan.impossible = "this node cannot apply its log: " + why;
+    if (!unready.empty()) plan.impossible = "this node cannot take over: " + unready;
     if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }
@@ -363,8 +368,6 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     // Readers see the result of a sync a moment before it is complete. The rest needs no primary.
     const Instant give_up = boot_now() + kElectionSlack;
     while (role_.replica() && !role_.log_state()->whole && boot_now() < give_up) pause_for(1ms);
-    while (!asked.force && !why_apply_is_blocked(site_, role_, 0s).empty() && boot_now() < give_up)
-        pause_for(kHeartbeatPoll);
     const PromotionPlan plan = plan_promotion(asked);
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return ok_status();

@@ -78,6 +78,10 @@ std::string why_unready_to_lead(const Layout& layout, const Control& control) {
     if (!is_there || (is_between_turns &&
                       (file->modified_ns != modified_ns || (kept.salts != 0 && wal->bytes == 0))))
         return layout.db + " or its WAL has changed, and is not checked yet";
+    return why_write_locked(layout);
+}
+
+std::string why_write_locked(const Layout& layout) {
     if (layout.is_group()) return "";  // no program opens a pack
     const LockHolder locks(layout.db);
     return locks.holder(kLockWrite) != 0 ? locks.describe_writer(layout.db) : "";

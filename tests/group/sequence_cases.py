@@ -66,6 +66,23 @@ def the_promotion_of_a_replica_that_cannot_apply_leaves_the_fenced_primary(lab):
 
 
 @case
+def the_promotion_of_an_idle_replica_with_a_write_lock_leaves_the_fenced_primary(lab):
+    two_nodes(lab), lab.must('fence', A)
+    eventually(lambda: lab.must('status', A)['replicas'][0]['applied'] == lab.must('status', A)['log']['end'])
+    with lab.write_lock(B):
+        assert 'keeps the write lock' in refusal(lab, 'promote', B, '--yes') and lab.must('status', A)['role'] == 'fenced'
+    lab.must('promote', B, '--yes')
+
+
+@case
+def the_promotion_of_a_locked_replica_without_its_wal_index_leaves_the_fenced_primary(lab):
+    two_nodes(lab)
+    with lab.write_lock(B):
+        lab.must('fence', A), eventually(lambda: lab.must('status', B)['apply_stalled_seconds']), os.remove(B + '-shm')
+        refusal(lab, 'promote', B, '--yes'), lab.must('unfence', A)
+
+
+@case
 def a_stopped_superseded_primary_is_offered_no_unfence(lab):
     two_nodes(lab, SYNCS_FAIL='fails'), supersede_a_without_its_node_file(lab), lab.kill('a')
     assert 'unfence' not in str([lab.tanist(command, A) for command in ('status', 'doctor')]) and '--listen' in lab.problems(A)
