@@ -525,8 +525,9 @@ Status activate_files(DatabaseFile& file) {
         file.node_role = now->role;
         if (now->role != Role::replica) file.leads_through = now->epoch.next();  // as after a boot
     }
+    const Result<MemberList> members = read_member_list(file.layout);  // once: it is signed
     if (file.node_role != Role::replica) {
-        TANIST_TRY(add_given_replicas(file));
+        TANIST_TRY(members ? add_given_replicas(file, *members) : members.error());
         TANIST_TRY(keep_archive_settings(file));
     }
     // A connection is present in every role, because the role may change while it is idle.
@@ -543,7 +544,7 @@ Status activate_files(DatabaseFile& file) {
         file.last_error = control.error().message;
         log_line(file, file.last_error);
     }
-    file.elects = has_voters(file.layout);
+    file.elects = has_voters(file.layout, members);
     if (file.control) prefer_rule_of_files(file);
     if (!file.in_group()) file.has_lost_name();  // a chroot may follow, and then needs the answer
     file.active = true;

@@ -19,6 +19,7 @@
 #include "extension/wal_gate.h"
 #include "extension/write_version.h"
 #include "replicator/config/settings.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
@@ -192,8 +193,8 @@ void record_given_name(const char* name);
 // a setting is wrong, or this process cannot read or trust the files.
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri);
 
-// On a primary, enters the connection's `replicas` into the member list.
-Status add_given_replicas(const DatabaseFile& file);
+// On a primary, enters the connection's `replicas` into the member list, if `held` lacks them.
+Status add_given_replicas(const DatabaseFile& file, const MemberList& held);
 // On a primary, stores the connection's kArchiveSettings, once. refused: they would replace the
 // node's key by a file that does not exist.
 Status keep_archive_settings(DatabaseFile& file);

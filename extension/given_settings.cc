@@ -49,7 +49,7 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
     return ok_status();
 }
 
-Status add_given_replicas(const DatabaseFile& file) {
+Status add_given_replicas(const DatabaseFile& file, const MemberList& held) {
     const auto add = [&](MemberList& list, const NodeKey&) -> Status {
         for (const std::string& endpoint : file.settings.replicas) {
             TANIST_TRY(check_endpoint(endpoint));
@@ -62,7 +62,6 @@ Status add_given_replicas(const DatabaseFile& file) {
         return ok_status();
     };
     // Most connections add nothing, and take no lock.
-    MemberList held = TANIST_TRY(read_member_list(file.layout));
     MemberList wanted = held;
     TANIST_TRY(add(wanted, {}));
     return wanted == held ? ok_status() : change_member_list(file.layout, add);

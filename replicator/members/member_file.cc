@@ -277,9 +277,10 @@ std::optional<Member> read_own_address(const Layout& layout) {
     return own == nullptr || own->endpoint.empty() ? std::nullopt : std::optional(*own);
 }
 
+bool has_voters(const Layout& layout) { return has_voters(layout, read_member_list(layout)); }
+
 // If the list is lost, the promise file decides: only a voter with leases has one.
-bool has_voters(const Layout& layout) {
-    const Result<MemberList> list = read_member_list(layout);
+bool has_voters(const Layout& layout, const Result<MemberList>& list) {
     return list && list->version != 0 ? !list->voters.empty() : path_exists(layout.promise());
 }
 

@@ -123,6 +123,8 @@ Result<std::vector<Member>> read_other_members(const Layout& layout);
 std::optional<Member> read_own_address(const Layout& layout);
 // Whether this node's group has automatic failover.
 bool has_voters(const Layout& layout);
+// The same, for a caller that has the result of read_member_list().
+bool has_voters(const Layout& layout, const Result<MemberList>& list);
 
 // `self` is this node's key. The list has an entry for it.
 using ListChange = std::function<Status(MemberList& list, const NodeKey& self)>;
