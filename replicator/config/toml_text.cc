@@ -41,6 +41,22 @@ std::string to_ascii(std::string_view text) {
     return ascii;
 }
 
+// tanist.toml is mostly comments, and each open of a database reads it. So a line of printable
+// characters that begins with # becomes empty, unless it may belong to a multi-line string.
+std::string without_comment_lines(std::string_view text) {
+    if (text.find("\"\"\"") != text.npos || text.find("'''") != text.npos) return std::string(text);
+    const auto is_printable = [](char c) { return c >= ' ' && c <= '~'; };
+    std::string kept;
+    while (!text.empty()) {
+        const std::string_view line = text.substr(0, text.find('\n'));
+        const bool is_comment = line.starts_with('#') && std::ranges::all_of(line, is_printable);
+        const std::string_view whole = text.substr(0, line.size() + 1);
+        kept += whole.substr(is_comment ? line.size() : 0);
+        text.remove_prefix(whole.size());
+    }
+    return kept;
+}
+
 std::string from_ascii(std::string_view ascii) {
     std::string text;
     text.reserve(ascii.size());
@@ -159,7 +175,7 @@ Error toml_error(const std::string& path, uint32_t line, const std::string& sent
 Result<std::vector<TomlEntry>> parse_toml(const std::string& path, std::string_view text) {
     if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // a byte order mark
     TANIST_TRY(check_escapes(path, text));
-    const std::string ascii = to_ascii(text);
+    const std::string ascii = to_ascii(without_comment_lines(text));
     TANIST_TRY(check_headers(path, ascii));
     toml::parse_result parsed = toml::parse(ascii);
     if (!parsed) {

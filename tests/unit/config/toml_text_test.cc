@@ -50,3 +50,14 @@ TEST_CASE("toml_text: letters beyond ASCII are kept in values and keys, and harm
         CHECK(complaint("a = 1\n" + std::string(line)).starts_with("f:2: "));
     CHECK(complaint("a = \"\\u007e41\"\n").starts_with("f:1: \\u007e is to be"));
 }
+
+TEST_CASE("toml_text: comment lines keep line numbers, and hide no damage and no string's line") {
+    CHECK(complaint("# a\n#\n\n# b\nx").starts_with("f:5: "));
+    CHECK(complaint(std::string("# a\0\0b = 1\n", 11)).starts_with("f:1: "));
+    CHECK(complaint("# a\rb = 1\r").starts_with("f:1: "));
+    for (const std::string quotes : {"\"\"\"", "'''"}) {
+        const auto entries = parse_toml("f", "a = " + quotes + "\n# b\n" + quotes + "\n# c");
+        REQUIRE(entries.ok());
+        CHECK(std::get<std::string>(entries->front().value) == "# b\n");
+    }
+}
