@@ -209,6 +209,17 @@ Status refuse_link_left_behind(const Layout& layout) {
                                     layout.argument()};
 }
 
+// An open makes a missing database, and the replicas follow it. A fence forbids that write, too.
+// Nobody follows a superseded node, and a fenced group packs no new file.
+Status refuse_new_database(const Layout& layout, const NodeFile& node) {
+    const bool is_fenced = node.role == Role::fenced && node.superseded_by.value == 0;
+    if (!is_fenced || layout.is_group() || !is_missing_or_empty(layout.db)) return ok_status();
+    return refused(
+        layout.db +
+        " is missing or empty, and a fenced node makes no new database; "
+        "restore the file, or promote a replica; to begin anew, make it without the extension");
+}
+
 }  // namespace
 
 void record_given_name(const char* name) { std::snprintf(last_given_name, PATH_MAX, "%s", name); }
@@ -493,6 +504,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         file->node_role = node->role;
         file->is_copy = TANIST_TRY(is_copy(file->layout, *node));
         if (file->is_copy) return file;
+        TANIST_TRY(refuse_new_database(file->layout, *node));
     } else if (node.error().code != Errc::not_found) {
         return explain(file->layout, std::move(node).error());
     }

@@ -197,6 +197,8 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
         if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     }
     if (mode.first() != "wal") {
+        if (is_missing_or_empty(path_))
+            return invalid(path_ + " is missing or empty; see: tanist status " + shell_word(path_));
         return invalid(path_ + " is in journal mode '" + mode.first() +
                        "', not WAL; run: tanist init " + shell_word(path_));
     }

@@ -91,6 +91,23 @@ def unfence_joins_no_former_wal_to_a_restored_file(lab):
     lab.must('unfence', A), insert(lab.waiting(A), 3), shows(B, 1, 3)
 
 
+@case
+def an_open_makes_no_database_behind_a_fence(lab):
+    create(A, 1), set_up(lab), lab.must('fence', A), eventually(lambda: not os.path.exists(A + '-wal')), os.remove(A)
+    assert 'a fenced node makes no new database' in why_not_opened(lab, A) and not os.path.exists(A)
+    open(A, 'w').close()
+    assert 'a fenced node makes no new database' in why_not_opened(lab, A) and os.path.getsize(A) == 0
+    assert 'is missing or empty' in str(lab.tanist('unfence', A))
+    lab.must('promote', B, '--yes'), shows(B, 1)
+
+
+@case
+def a_file_that_another_program_makes_behind_a_fence_reaches_the_replica(lab):
+    create(A, 1), set_up(lab), lab.must('fence', A), eventually(lambda: not os.path.exists(A + '-wal')), os.remove(A)
+    run(A, 'PRAGMA journal_mode=WAL'), become_equal('a', 'b'), lab.must('unfence', A)
+    lab.waiting(A).executescript('CREATE TABLE t(v); INSERT INTO t VALUES(2)'), shows(B, 2)
+
+
 def open_on_a_voter(lab):
     create(A, 1), shutil.copy(A, 'other'), run('other', 'INSERT INTO ballast VALUES(7)'), lab.must('init', A)
     start(lab, 'b', *AUTOMATIC, '--nofailover', 'true'), lab.add(A, 'b'), start(lab, 'a', *AUTOMATIC), shows(B, 1)
