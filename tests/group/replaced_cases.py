@@ -205,3 +205,10 @@ def a_read_only_mark_that_a_commit_brings_to_a_primary_is_removed(lab):
         wal.seek(wal.read().rindex(b'SQLite format 3') + 18), wal.write(b'\3')
     assert is_read_only(A)
     lab.nodes['a'].send_signal(signal.SIGCONT), eventually(lambda: not is_read_only(A))
+
+
+@case
+def the_log_names_a_chmod_as_the_cause_of_its_sync(lab):
+    create(A), set_up(lab), lab.must('pause', A), lab.stop('a'), (before := os.stat(A).st_ctime_ns)
+    eventually(lambda: os.chmod(A, 0o600) or os.stat(A).st_ctime_ns != before), start(lab, 'a')
+    assert 'as after chmod, chown or ln' in open('a.log').read()

@@ -28,6 +28,13 @@ bool names_wal_point(const RecordHeader& record) {
     }
     return false;
 }
+
+const char* describe_change(CleanStop left, const CleanStop& present) {
+    left.db_changed_ns = present.db_changed_ns;
+    return left == present
+               ? "the closed database file has another time of change, as after chmod, chown or ln"
+               : "the database file was written or replaced while nothing captured it";
+}
 }  // namespace
 
 Capturer::Capturer(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -280,6 +287,7 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     // truncated afterwards, the file system's journal has kept the times with that.
     const bool has_wal = TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0;
     const bool may_be_restarted = options.after_boot && has_wal && !wal_is_first();
+    if (present != *stop && decision.ok() && !leads_on) gap_due = describe_change(*stop, present);
     if (present != *stop || may_be_restarted) return ok_status();  // a gap; the next look logs it
     if (now.max_frame == 0 && !options.file_was_unchanged) unchanged_stop = *stop;
     // All commits after the stop are in the present WAL, from its first frame on. No WAL was
