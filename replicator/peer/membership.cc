@@ -54,6 +54,30 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
                                  "forget-voters` (--force for a leaked key)"};
 }
 
+// A stopped primary has no lease to keep. It must be elected again, without the removed voter.
+Status check_restart_is_elected(const Layout& layout, const MemberList& rest, const Member& removed,
+                                const NodeKey& self) {
+    const Result<failover::Config> config = config_of(rest);
+    if (!config || rest.voters.empty() || removed.endpoint.empty()) return ok_status();
+    std::vector<Member> asked = rest.others(self);
+    asked.push_back(removed);
+    const std::vector<PolledStatus> answers = poll_status(layout, Settings{}, asked, kPollPatience);
+    TANIST_TRY(check_asked(answers));
+    const auto can_elect = [&](std::span<const PolledStatus> present) {
+        std::vector<NodeKey> voters = config->voters();
+        std::erase_if(voters, [&](const NodeKey& voter) {
+            return voter != self && !failover::is_authority(voter) &&
+                   std::ranges::count(present, to_string(voter), &PolledStatus::key) == 0;
+        });
+        return failover::can_elect(*config, voters);
+    };
+    if (!can_elect(answers) || can_elect(std::span(answers).first(answers.size() - 1)))
+        return ok_status();
+    return refused("this node's daemon is stopped, and without " + removed.name +
+                   " too few voters answer to elect it; first start it and the others; a lone node "
+                   "needs `tanist members forget-voters` (--force for a leaked key)");
+}
+
 // The voters lower k only by an election whose first record k replicas confirm.
 Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
                                  const NodeKey& self) {
@@ -188,7 +212,9 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     std::erase(list.nodes, removed);
     if (command.force) return ok_status();
     TANIST_TRY(check_voters_can_elect(list, removed));
-    TANIST_TRY(check_lease_stays(layout, list, removed));
+    const bool runs = TANIST_TRY(is_ship_lock_held(layout.ship_lock()));
+    TANIST_TRY(runs ? check_lease_stays(layout, list, removed)
+                    : check_restart_is_elected(layout, list, removed, self));
     const bool has_data = !removed.witness && !is_operator(removed.rights);
     return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
 }

@@ -99,3 +99,11 @@ def the_promotion_of_a_fenced_voter_says_that_the_fence_stays(lab):
     elect(lab, 'abc', 'async'), lab.must('fence', 'a'), lab.kill('b', 'c'), eventually(lambda: not lab.must('status', 'a')['lease'])
     assert lab.must('promote', 'a', '--force', '--accept-loss', '--assert-fenced', 'b', '--yes').get('still_fenced')
     lab.must('unfence', 'a'), takes_writes(lab, 'a')
+
+
+@case
+def a_stopped_primary_removes_no_voter_that_its_election_needs(lab):
+    leader, needed, dead = elect(lab, 'abc', 'durable:1')
+    lab.kill(leader, dead)
+    assert 'too few voters answer to elect it' in refusal(lab, 'members', 'remove', leader, lab.endpoint(needed))
+    lab.must('members', 'remove', leader, lab.endpoint(dead)), lab.start(leader), lab.leader()
