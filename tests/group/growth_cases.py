@@ -54,3 +54,31 @@ def a_running_engine_bounds_its_log(lab):
     os.truncate(log := 'a/.group-tanist/engine.log', 5 << 20)
     create('a/y.db', 1), shows('b/y.db', 1)
     assert os.path.getsize(log) < 1 << 20 and 'y.db' in open(log).read()
+
+
+def lose_two_databases(lab):
+    lab.cluster(), lab.kill('b'), create('a/x.db', 1), create('a/y.db', 1)
+    eventually(lambda: lab.databases('a')['count'] == 2), lab.stop('a'), lab.start('b'), lab.fail_over()
+
+
+def tails(node):
+    return glob.glob(node + '/.group-tanist/diverged/*/facts')
+
+
+@case
+def the_tail_of_a_pack_goes_with_the_last_saved_database(lab):
+    lose_two_databases(lab), lab.start('a'), lab.streams('b')
+    assert lab.must('diverged', 'drop', 'a/x.db', '--yes')['dropped'] and tails('a')
+    lab.must('diverged', 'drop', 'a/y.db', '--yes')
+    assert os.listdir('a/.group-tanist/diverged') == ['files']
+
+
+@case
+def the_tail_of_a_pack_outlasts_a_drop_before_its_databases_are_saved(lab):
+    lose_two_databases(lab), os.symlink('/facts', 'stop')
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        daemon = lab.spawn([lab.build + '/tanistd', '--db', 'a/', '--listen', lab.endpoint('a')], 'a.log')
+    eventually(lambda: tails('a')), os.waitpid(daemon.pid, os.WUNTRACED)
+    assert not lab.must('diverged', 'drop', 'a', '--yes')['dropped']
+    daemon.send_signal(signal.SIGCONT), lab.streams('b'), lab.must('diverged', 'drop', 'a', '--yes')
+    assert not tails('a')

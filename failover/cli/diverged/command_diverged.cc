@@ -14,6 +14,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -92,9 +93,40 @@ Result<Json> find(const Options& options) {
                                       "; see: tanist diverged list " + shell_word(options.target)};
 }
 
+// The tails of earlier epochs than the node's data. The daemon may still need the others: they tell
+// it what it has saved, and why its log is short.
+Result<std::vector<std::string>> list_earlier_tails(const Layout& layout) {
+    std::vector<std::string> tails;
+    const Json status = status_document(layout);
+    if (status.value("data", "whole") != "whole" || !path_exists(layout.diverged())) return tails;
+    const Epoch present = parse_position(text(status, "position")).value_or(Position()).epoch;
+    const std::vector<std::string> names = TANIST_TRY(list_directory(layout.diverged()));
+    for (const std::string& name : names) {
+        const std::string path = layout.diverged() + "/" + name;
+        const Result<Json> facts = read_facts(path + "/facts", name);
+        const auto end = parse_position(facts ? text(*facts, "end") : "");
+        if (end && end->epoch < present) tails.push_back(path);
+    }
+    return tails;
+}
+
+// A pack's tail and a tail without commits raise no question, so they go with the last answer.
+// A pack's tail may be as large as the group.
+Result<std::vector<std::string>> select_dropped(const Options& options) {
+    const Layout layout(options.target);
+    std::vector<std::string> paths = TANIST_TRY(select_saved(options));
+    if (!options.only.empty() && (paths.empty() || paths != TANIST_TRY(list_diverged(layout))))
+        return paths;
+    const std::vector<std::string> tails = TANIST_TRY(list_earlier_tails(layout));
+    for (const std::string& tail : tails) {
+        if (std::ranges::count(paths, tail) == 0) paths.push_back(tail);
+    }
+    return paths;
+}
+
 // A tail loses its `facts` first, so that a crash leaves none that looks complete.
 Status remove_saved(const Layout& layout, const std::string& path) {
-    if (layout.is_group()) {
+    if (directory_of(path) == layout.diverged_files()) {
         for (const char* suffix : {"-shm", "-wal"}) TANIST_TRY(remove_path(path + suffix));
     } else {
         TANIST_TRY(remove_path(path + "/facts"));
@@ -153,7 +185,7 @@ Exit run_diverged_show(const Options& options) {
 Exit run_diverged_drop(const Options& options) {
     const Layout layout(options.target);
     TANIST_TRY(read_set_up_node(layout));
-    const std::vector<std::string> paths = TANIST_TRY(select_saved(options));
+    const std::vector<std::string> paths = TANIST_TRY(select_dropped(options));
     if (!paths.empty() && !options.yes) {
         if (!options.json) {
             print_line("These commits may exist nowhere else, and would be deleted:");
