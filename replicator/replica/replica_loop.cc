@@ -73,9 +73,9 @@ void ReplicaLoop::run() {
 void ReplicaLoop::report_diverged() {
     const ReceiverView view = receiver_->view();
     if (view.link == 0) return;
-    const auto saved = list_diverged(shared_.layout);
+    const auto saved = count_diverged(shared_.layout);
     if (!saved) return;
-    const std::pair report(view.session, saved->size());
+    const std::pair report(view.session, *saved);
     if (std::exchange(diverged_reported_, report) == report) return;
     send(view.link,
          {{.session = view.session, .epoch = view.epoch, .lsn = {}}, DivergedHave{report.second}});

@@ -359,9 +359,9 @@ void add_diverged(Json& json, const Layout& layout, Role role) {
         holders.push_back({{"name", name}, {"self", self}, {"sets", sets}});
         names += (names.empty() ? "" : ", ") + (self ? "this node" : name);
     };
-    const auto saved = list_diverged(layout);
+    const auto saved = count_diverged(layout);
     if (!saved) add_notice(json, saved.error().message);
-    if (saved) add("", true, saved->size());
+    if (saved) add("", true, *saved);
     for (const Json& member : at(json, "members"))
         add(text(member, "name"), false, others[text(member, "name")]);
     json["diverged"] = holders;

@@ -82,3 +82,16 @@ def the_tail_of_a_pack_outlasts_a_drop_before_its_databases_are_saved(lab):
     assert not lab.must('diverged', 'drop', 'a', '--yes')['dropped']
     daemon.send_signal(signal.SIGCONT), lab.streams('b'), lab.must('diverged', 'drop', 'a', '--yes')
     assert not tails('a')
+
+
+@case
+def saved_databases_are_counted_again_only_after_a_change(lab):
+    lab.cluster(), os.makedirs(folder := 'b/.group-tanist/diverged/files')
+    with open(LIBC.inotify_init1(os.O_NONBLOCK), 'rb', 0) as opens:
+        assert LIBC.inotify_add_watch(opens.fileno(), folder.encode(), 0x20) > 0  # IN_OPEN
+
+        def lists_nothing():
+            assert lab.must('status', lab.endpoint('b'))['diverged'][0]['sets'] == count
+            return not opens.read()
+        for count in 1, 2:
+            create(f'{folder}/{count}-x.db'), eventually(lists_nothing)

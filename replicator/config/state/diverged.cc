@@ -2,6 +2,7 @@
 
 #include "replicator/base/text/json_text.h"
 #include "replicator/os/file.h"
+#include "replicator/os/this_process/process_table.h"
 
 namespace tanist {
 namespace {
@@ -30,6 +31,29 @@ Result<std::vector<std::string>> list_diverged(const Layout& layout) {
     }
     std::ranges::sort(paths);
     return paths;
+}
+
+// One failover may save every database of a group, and commits wait for the threads that count.
+Result<size_t> count_diverged(const Layout& layout) {
+    // Some file systems keep only whole seconds, so a younger folder may change and keep its time.
+    constexpr int64_t kSettledAfterNs = 2'000'000'000;
+    struct Counted {
+        FileId folder;
+        int64_t changed_ns = 0;
+        size_t sets = 0;
+    };
+    const int64_t now_ns = file_clock_ns();
+    const Result<FileStat> folder = stat_path(layout.diverged_files());
+    if (!layout.is_group() || !folder || now_ns - folder->changed_ns < kSettledAfterNs)
+        return TANIST_TRY(list_diverged(layout)).size();
+    ProcessTable<Counted>& table = process_table<Counted>();
+    const std::lock_guard lock(table.mutex);
+    Counted& last = table.content;
+    if (last.folder != folder->id() || last.changed_ns != folder->changed_ns) {
+        const size_t sets = TANIST_TRY(list_diverged(layout)).size();
+        last = {folder->id(), folder->changed_ns, sets};
+    }
+    return last.sets;
 }
 
 DivergedOfMembers read_diverged_of_members(const Layout& layout) {

@@ -14,6 +14,8 @@ namespace tanist {
 
 // The paths of this node's saved tails that have commits. In a group: of its saved databases.
 Result<std::vector<std::string>> list_diverged(const Layout& layout);
+// The number of those paths. A group's folder is read again only after a change. Any thread.
+Result<size_t> count_diverged(const Layout& layout);
 
 using DivergedOfMembers = std::map<std::string, uint64_t>;  // by name; no value is zero
 
