@@ -93,18 +93,26 @@ Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
                      shell_word(ask.target)};
 }
 
+// `code` decides the outcome. `kind` says what has failed; an earlier version sends none.
+Errc code_of_failure(const Json& answer) {
+    const std::string code = text(answer, "code");
+    if (code == "refused") return Errc::refused;
+    if (code == "unreachable") return Errc::unreachable;
+    if (code == "unknown") return Errc::unknown_outcome;
+    for (const Errc kind : {Errc::invalid, Errc::not_found, Errc::corrupt, Errc::version,
+                            Errc::no_space, Errc::busy}) {
+        if (text(answer, "kind") == to_string(kind)) return kind;
+    }
+    return Errc::io;
+}
+
 Result<Json> read_answer(const std::string& text) {
     Json answer = parse_json(text);
     if (!answer.is_object()) {
         return corrupt("tanistd sent an invalid answer");
     }
     if (flag(answer, "done")) return answer;
-    const std::string code = answer.value("code", "");
-    return Error{code == "refused"       ? Errc::refused
-                 : code == "unreachable" ? Errc::unreachable
-                 : code == "unknown"     ? Errc::unknown_outcome
-                                         : Errc::io,
-                 answer.value("error", "tanistd gave no reason")};
+    return Error{code_of_failure(answer), answer.value("error", "tanistd gave no reason")};
 }
 
 // A voter does not start without `listen`.

@@ -32,7 +32,8 @@ Json failure(const Error& error) {
     const char* code = error.code == Errc::unreachable ? "unreachable" : "failed";
     if (error.code == Errc::refused || error.code == Errc::stale_epoch) code = "refused";
     if (error.code == Errc::unknown_outcome) code = "unknown";
-    return {{"done", false}, {"error", error.message}, {"code", code}};
+    return {
+        {"done", false}, {"error", error.message}, {"code", code}, {"kind", to_string(error.code)}};
 }
 
 void audit_answer(const Layout& layout, const OperatorCommand& command, const Json& answer) {

@@ -171,3 +171,9 @@ def unfence_waits_for_a_member_that_is_slow(lab):
     create(A), set_up(lab), lab.must('fence', A), lab.nodes['b'].send_signal(signal.SIGSTOP)
     threading.Timer(2, lab.nodes['b'].send_signal, [signal.SIGCONT]).start()
     lab.must('unfence', A), insert(lab.connect(A), 1), shows(B, 1)
+
+
+@case
+def a_failure_in_the_daemon_keeps_its_code(lab):
+    lab.cluster()
+    assert lab.tanist('switchover', 'a', '--to', 'nobody')['error']['code'] == 'not found'
