@@ -456,7 +456,12 @@ void Elections::follow_addresses() {
 // may be damaged, so only an operator chooses that replica.
 Result<Member> Elections::successor(const std::string& name, const IsReady& is_ready) {
     const std::vector<Member> members = other_members();
-    if (!name.empty()) return find_member(members, name);
+    if (!name.empty()) {
+        const Member* named = list_.named(name);
+        if (named != nullptr && named->holds(self_))
+            return invalid(name + " is the primary already");
+        return find_member(members, name);
+    }
     std::multimap<std::pair<uint16_t, Lsn>, Member, std::greater<>> ranked;  // priority, applied
     for (const Member& member : members) {
         const std::optional<PeerReport> report = site_.control.peer_at(member.endpoint);

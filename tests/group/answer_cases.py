@@ -177,3 +177,9 @@ def unfence_waits_for_a_member_that_is_slow(lab):
 def a_failure_in_the_daemon_keeps_its_code(lab):
     lab.cluster()
     assert lab.tanist('switchover', 'a', '--to', 'nobody')['error']['code'] == 'not found'
+
+
+@case
+def a_switchover_to_the_primary_says_that_it_leads_already(lab):
+    lab.cluster()
+    assert 'is the primary already' in lab.tanist('switchover', 'a', '--to', lab.endpoint('a'))['error']['message']
