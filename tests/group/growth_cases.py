@@ -66,10 +66,10 @@ def tails(node):
 
 
 @case
-def the_tail_of_a_pack_goes_with_the_last_saved_database(lab):
+def the_tail_of_a_pack_goes_only_with_a_drop_for_the_whole_group(lab):
     lose_two_databases(lab), lab.start('a'), lab.streams('b')
-    assert lab.must('diverged', 'drop', 'a/x.db', '--yes')['dropped'] and tails('a')
-    lab.must('diverged', 'drop', 'a/y.db', '--yes')
+    assert all(lab.must('diverged', 'drop', path, '--yes')['dropped'] for path in ('a/x.db', 'a/y.db')) and tails('a')
+    lab.must('diverged', 'drop', 'a', '--yes')
     assert os.listdir('a/.group-tanist/diverged') == ['files']
 
 

@@ -110,13 +110,12 @@ Result<std::vector<std::string>> list_earlier_tails(const Layout& layout) {
     return tails;
 }
 
-// A pack's tail and a tail without commits raise no question, so they go with the last answer.
-// A pack's tail may be as large as the group.
+// A pack's tail and a tail without commits raise no question, so only a drop of everything takes
+// them. A pack's tail may be as large as the group, and has commits of all its databases.
 Result<std::vector<std::string>> select_dropped(const Options& options) {
     const Layout layout(options.target);
     std::vector<std::string> paths = TANIST_TRY(select_saved(options));
-    if (!options.only.empty() && (paths.empty() || paths != TANIST_TRY(list_diverged(layout))))
-        return paths;
+    if (!options.only.empty()) return paths;
     const std::vector<std::string> tails = TANIST_TRY(list_earlier_tails(layout));
     for (const std::string& tail : tails) {
         if (std::ranges::count(paths, tail) == 0) paths.push_back(tail);
