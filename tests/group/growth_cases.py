@@ -95,3 +95,11 @@ def saved_databases_are_counted_again_only_after_a_change(lab):
             return not opens.read()
         for count in 1, 2:
             create(f'{folder}/{count}-x.db'), eventually(lists_nothing)
+
+
+@case
+def a_tail_that_no_pack_turns_into_databases_raises_an_alarm(lab):
+    create('a/x.db'), lab.cluster('abc'), lab.kill('b'), lab.must('hold', 'c'), insert(lab.waiting('a/x.db'), 1)
+    lab.kill('a', 'c'), [os.remove('c/.group' + end) for end in ('', '-wal', '-shm')]
+    lab.start('b'), lab.fail_over(), lab.start('c'), lab.must('hold', '--release', 'c')
+    eventually(lambda: 'only in the log in diverged/' in lab.must('status', 'c')['alarm'])

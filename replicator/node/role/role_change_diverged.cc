@@ -68,6 +68,12 @@ Status RoleChange::save_tail(const Divergence& found) {
           {"common", to_string(found.common.position)}});
     TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved.name,
                                     std::to_string(saved.commits) + " commits saved"}));
+    if (site_.layout.is_group() && !has_files && saved.commits > 0) {
+        raise_alarm(
+            site_.layout, "tanistd",
+            "the pack was lost, so some diverged commits may be only in the log in diverged/" +
+                saved.name + "; move that away before `tanist diverged drop`");
+    }
     const auto own = failover::parts_of(log->end().position.epoch);
     const auto theirs = failover::parts_of(found.primary_epoch);
     if (own.generation == theirs.generation && own.forced_nonce != theirs.forced_nonce) {
