@@ -148,3 +148,10 @@ def a_restarted_primary_votes_for_nobody_who_lacks_its_unpacked_commits(lab):
     run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2000000)); INSERT INTO t VALUES(1)')
     eventually(lambda: all('no primary is known' in lab.problems(node) for node in 'bc'))
     lab.start('a'), lab.leader(), shows('b/x.db', 1)
+
+
+@case
+def forgetting_the_voters_names_the_settings_that_only_their_founder_has(lab):
+    elect(lab, 'abc', 'durable:1', on_timeout='degrade'), lab.kill('b')
+    assert 'failover=automatic, ack=durable:1, on_timeout=degrade' in lab.must('members', 'forget-voters', 'b')['warning']
+    assert 'warning' not in lab.must('members', 'forget-voters', 'b')

@@ -6,6 +6,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/membership.h"
+#include "replicator/peer/peer_auth.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -86,6 +87,23 @@ void print_membership(const Options& options, const Json& membership) {
     }
 }
 
+// The settings that found voters with the rules of `config`.
+std::string settings_of(const failover::Config& config) {
+    using enum failover::TimingProfile;
+    std::string settings = "failover=automatic";
+    if (config.sync_k > 0) settings += ", ack=durable:" + std::to_string(config.sync_k);
+    if (config.on_unavailable == failover::OnUnavailable::degrade)
+        settings += ", on_timeout=degrade";
+    if (const uint64_t lag = config.lag_max_on_failover; lag > 0 || config.sync_k == 0)
+        settings += ", max_lag_on_failover=" + (lag > 0 ? std::to_string(lag) + " commits" : "off");
+    if (config.timing.lease == failover::timing_of(lan).lease) settings += ", failover_profile=lan";
+    if (config.timing.lease == failover::timing_of(wan).lease) settings += ", failover_profile=wan";
+    if (config.lease_mode == failover::LeaseMode::writes_only)
+        settings += ", lease_mode=writes_only";
+    if (config.on_app_exit == failover::OnAppExit::release) settings += ", on_app_exit=release";
+    return settings;
+}
+
 }  // namespace
 
 Status expand_member_name(const Options& options, std::string& name) {
@@ -144,10 +162,21 @@ Exit run_members_move(const Options& options) {
 
 Exit run_members_forget_voters(const Options& options) {
     const Layout layout(options.target);
+    const Result<MemberList> before = read_member_list(layout);
     const Status done = forget_voters(layout);
     audit_outcome(layout, "members forget-voters", layout.db, done);
     if (!done) return done.error();
-    return run_members_list(options);
+    Json membership = TANIST_TRY(carry_out(options, Kind::members_list));
+    // Only the founder needed these settings, and the options of the next daemon are not known.
+    const Result<failover::Config> config = before ? config_of(*before) : before.error();
+    if (config && !before->voters.empty()) {
+        membership["warning"] =
+            "the primary now obeys only its own settings; to keep the voters' rules, it needs " +
+            settings_of(*config);
+        note(NoteLevel::warning, text(membership, "warning"));
+    }
+    options.json ? print_json(membership) : print_membership(options, membership);
+    return kExitDone;
 }
 
 Exit run_members_allow_lead(const Options& options) {
