@@ -94,6 +94,17 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
 
+// Force lowers k, and only the primary's own `ack` raises it again: see with_k_again().
+void warn_of_lost_rule(PromotionPlan& plan, const failover::Config& config, const AckRule& own) {
+    const auto replicas = std::ranges::count(plan.answering, false, &Member::witness);
+    const bool keeps_rule =
+        own.level >= AckLevel::durable && (own.majority || own.replicas >= config.sync_k);
+    if (plan.can_open || replicas >= config.sync_k || keeps_rule) return;
+    plan.json["warning"] = "force ends the voters' ack=durable:" + std::to_string(config.sync_k) +
+                           ", even if the replicas return; to keep it, give every data node that "
+                           "setting and restart it";
+}
+
 // `counts_alone`: a confirmed commit may be on this member only.
 void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bool counts_alone) {
     if (answer.log_end > end) {
@@ -318,6 +329,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     if (!differs.empty()) plan.unsafe.push_back(differs);
     if (!host->manual()) {
         count_replicas(plan, host->list().config);
+        warn_of_lost_rule(plan, host->list().config, site_.settings.commit.rule);
         look_for_renewals(plan);
     }
     const uint64_t lost = plan.json["lost_commits_at_least"];

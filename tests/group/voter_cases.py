@@ -155,3 +155,11 @@ def forgetting_the_voters_names_the_settings_that_only_their_founder_has(lab):
     elect(lab, 'abc', 'durable:1', on_timeout='degrade'), lab.kill('b')
     assert 'failover=automatic, ack=durable:1, on_timeout=degrade' in lab.must('members', 'forget-voters', 'b')['warning']
     assert 'warning' not in lab.must('members', 'forget-voters', 'b')
+
+
+@case
+def a_forced_plan_warns_if_only_the_founder_has_the_ack(lab):
+    elect(lab, 'abc', 'durable:1'), lab.kill('a', 'c')
+    assert 'ack=durable:1' in lab.must('promote', 'b', '--dry-run')['plan']['warning']
+    lab.kill('b'), lab.set('b', ack='durable:1'), lab.start('b')
+    assert 'warning' not in lab.must('promote', 'b', '--dry-run')['plan']
