@@ -260,6 +260,8 @@ void Node::answer_status_asks() {
         (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica))
         status["opening"] = true;
     if (role() == Role::replica) {
+        const ArchiveSettings& archive = options_.settings.archive;
+        status["lacks_archive"] = !archive.location && archive.command.empty();
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())

@@ -4,6 +4,7 @@
 #include "replicator/node/handover.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -117,14 +118,10 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    // With automatic failover, the voters impose the rule on every primary.
-    const CommitPolicy own = unpack_commit_policy(site_.control->commit_policy.load());
-    if (elections_.manual() && own.rule.waits() && own.on_timeout != OnTimeout::degrade &&
-        !said.ack.waits()) {
-        const std::string warning = target.name + " does not enforce ack=" + to_string(own.rule) +
-                                    ", so a commit there may succeed without a replica; give it "
-                                    "this node's ack and on_timeout";
-        begun.result["warning"] = warning;
+    const std::string lacks =
+        what_successor_lacks(status_document(site_.layout), target.name, said);
+    if (!lacks.empty()) {
+        begun.result["warning"] = lacks;
     } else if (waived_rule(site_.control, boot_now())) {
         const std::string warning = "the degrade ends with this node's role; if commits fail on " +
                                     target.name + ", run `tanist degrade` there";

@@ -198,6 +198,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.may_be_removed = into.role == "replica" && (at(json, "problems").contains("removed") ||
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
+    into.lacks_archive = flag(json, "lacks_archive");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
     for (const Json& member : at(json, "members")) {
@@ -215,6 +216,23 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (into.votes) read_failover(failover, into);
+}
+
+std::string what_successor_lacks(const Json& status, const std::string& name,
+                                 const PolledStatus& said) {
+    PolledStatus own;
+    read_status(json_line(status), Epoch{}, own);
+    std::string lacks;
+    // With automatic failover, the voters impose the rule on every primary.
+    if (!own.votes && own.ack.waits() && !said.ack.waits()) {
+        lacks = name + " does not enforce ack=" + to_string(own.ack) +
+                ", so a commit there may succeed without a replica; give it this node's ack and "
+                "on_timeout";
+    }
+    if (!at(status, "archive").is_object() || !said.lacks_archive) return lacks;
+    return lacks + (lacks.empty() ? "" : "; also, ") + name +
+           " has no archive, so nothing is archived while it leads; give it this node's archive "
+           "settings";
 }
 
 Status check_asked(std::span<const PolledStatus> answers) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "replicator/base/ids.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
 #include "replicator/members/member_list.h"
@@ -56,6 +57,7 @@ struct PolledStatus {
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
     uint32_t needed = 0;              // replicas, by the connections of the last primary
+    bool lacks_archive = false;       // a replica says that it would archive nothing as the primary
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;               // epoch of the newest token that the node knows
@@ -73,6 +75,11 @@ struct PolledStatus {
 // Reads another node's status. Fields that are absent or of another type stay as they are, and
 // `reached` stays false if the text is no status. `epoch`: of the message that had the text.
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into);
+
+// What the primary with this `status` does and the replica `name` would not do, with the remedy.
+// "": nothing is known.
+std::string what_successor_lacks(const Json& status, const std::string& name,
+                                 const PolledStatus& said);
 
 // A node that is down at its removal is never told, and takes its primary for lost. True: the
 // primary of `list` may live, and none of the `answers` has heard from it that it is a member.

@@ -177,6 +177,16 @@ def a_switchover_warns_if_the_successor_lacks_the_ack_rule(lab):
 
 
 @case
+def doctor_and_switchover_warn_if_the_successor_lacks_the_archive(lab):
+    settings = {'ack': 'durable:1', 'archive': lab.folder + '/archive'}
+    create('a/x.db'), lab.cluster(**settings), lab.wait_archived('a')
+    answers = lambda: (str(lab.tanist('doctor', 'a')), str(lab.must('switchover', 'a', '--dry-run')))
+    assert all('b has no archive' in said and 'b does not enforce' in said for said in answers())
+    lab.stop('b'), lab.set('b', **settings), lab.start('b'), lab.streams('a')
+    assert not any("give it this node" in said for said in answers())
+
+
+@case
 def the_voters_learn_the_new_priority_of_their_primary(lab):
     elect(lab, 'aw', 'async'), restart(lab, 'a', '--priority', '0')
     eventually(lambda: 0 in [one['priority'] for one in (lab.must('status', 'w')['failover'] or {}).get('voters', [])])

@@ -267,6 +267,15 @@ std::string why_refused_by(const Json& status, const std::string& endpoint) {
     return "";
 }
 
+// After a failover, no node may be left that knows this primary's settings.
+void find_successor(const Json& status, const PolledStatus& said, Findings& findings) {
+    for (const Json& member : at(status, "members")) {
+        if (text(member, "endpoint") != said.endpoint || !flag(member, "may_lead")) continue;
+        const std::string lacks = what_successor_lacks(status, text(member, "name"), said);
+        if (!lacks.empty()) findings.warns("successor", lacks, "");
+    }
+}
+
 void find_replicas(const Layout& layout, const Json& status, const LastChange& last,
                    Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
@@ -288,6 +297,7 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                            engine_command(layout));
         } else if (said.reached) {
             findings.passes("replicas", endpoint + " answers");
+            if (said.role == "replica") find_successor(status, said, findings);
         } else if (!said.asked) {
             findings.fails("replicas", "cannot ask " + endpoint + ": " + said.asked.error().message,
                            "mend that on this node, and run the doctor again");
