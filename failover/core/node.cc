@@ -100,7 +100,8 @@ void Node::settle() {
             // After a rotation, the stored token names the former key of a node that stands again.
             if (token->leader() != self() && config_.find(token->leader()) != nullptr) {
                 candidate_.stop();
-                voter_.expect_leader(token->leader());
+                // A list of a later epoch shows that this token's term is over.
+                if (token->epoch() >= config_.id.epoch) voter_.expect_leader(token->leader());
                 act(action::Follow{*token});
             }
         }

@@ -444,3 +444,14 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: lossy, unlogged commits count while it c
     ask(2, 1);
     CHECK(granted());
 }
+
+TEST_CASE("node: a voter does not wait for the leader of a token from before its list") {
+    VoterFixture old;
+    old.adopt(2, 1);
+    old.crash(true);
+    old.start.promise = Promise{key_of(1), Epoch(2), old.now};
+    old.config.id = {Epoch(4), 2};
+    Node node({old.config, old.start, {}, 7}, old.signer, old.now, old.actions);
+    const VoteAsk ask{terms_of(old.config, 5, 2, {}), true, {}, {}};
+    CHECK(find_message<PreGrant>(node.step(event::Received{key_of(2), ask}, old.now)));
+}
