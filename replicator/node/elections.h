@@ -62,6 +62,8 @@ class Elections {
     // Why a node that has voted has no list of voters; "": it has one, or never voted.
     const std::string& missing() const { return missing_; }
     void adopt(const MemberList& received);
+    // Another node has led. It may have made a list that this node lacks: see step_towards().
+    void forget_own_list() { own_ = {}; }
     // Makes a list of epoch `forced` with this node and the `answering` members only.
     Status force_voters(Epoch forced, const std::vector<Member>& answering);
     // Notes on this node that a member has another address. No quorum is needed: a voter counts by
@@ -136,7 +138,7 @@ class Elections {
     bool was_away_ = false;        // this node voted before its start, and no host has run since
     bool log_is_suspect_ = false;  // and the hard state does not say so yet
     failover::ConfigId at_least_;  // older lists are not accepted
-    failover::ConfigId own_;       // the last list that this process made
+    failover::ConfigId own_;       // the last list that this process made, until another node leads
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();

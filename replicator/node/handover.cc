@@ -463,6 +463,7 @@ void Handover::on(failover::action::Follow& order) {
     // With manual failover the greeting of the new primary tells this: see maintain().
     if (elections_.manual()) return;
     const Epoch theirs = order.token.epoch();
+    elections_.forget_own_list();
     change_.end_shipping_barrier();
     if (role_.engine()) {
         NodeFile next = role_.file();

@@ -163,3 +163,12 @@ def a_forced_plan_warns_if_only_the_founder_has_the_ack(lab):
     assert 'ack=durable:1' in lab.must('promote', 'b', '--dry-run')['plan']['warning']
     lab.kill('b'), lab.set('b', ack='durable:1'), lab.start('b')
     assert 'warning' not in lab.must('promote', 'b', '--dry-run')['plan']
+
+
+@case
+def a_leader_lists_its_own_voters_again_after_the_term_of_another(lab):
+    first, second, _ = elect(lab, 'abc', 'durable:1')
+    lab.must('switchover', first, '--to', lab.endpoint(second)), lab.streams(second, 2)
+    lab.must('switchover', second, '--to', lab.endpoint(first)), lab.start('d'), lab.add(first, 'd')
+    eventually(lambda: voters(lab, first) == 4)
+    assert '.2, 3 voters' in open(first + '.log').read()
