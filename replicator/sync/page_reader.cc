@@ -1,5 +1,7 @@
 #include "replicator/sync/page_reader.h"
 
+#include <algorithm>
+
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
 #include "replicator/sqlite/database_header.h"
@@ -52,6 +54,8 @@ Status PageReader::freeze() {
 
 Status PageReader::refresh() {
     if (frozen_) return ok_status();
+    const Result<WalCheckpointInfo> info = handle_->checkpoint_info();
+    backfilled_ = info ? info->backfilled : UINT32_MAX;
     const WalIndexHeader now = TANIST_TRY(stable_header());
     if (page_bytes_ == 0 || !has_only_grown(seen_, now)) {
         newest_frame_.clear();
@@ -121,6 +125,20 @@ Status PageReader::read_as_stored(uint32_t first, MutableBytes images) {
         if (TANIST_TRY(read_frames(first, images))) return ok_status();
     }
     return Error{Errc::busy, handle_->path() + ": the WAL restarts faster than it can be read"};
+}
+
+Result<bool> PageReader::is_stored(uint32_t pgno, ByteView image) {
+    if (pgno > db_pages_) return false;
+    const auto frame = newest_frame_.find(pgno);
+    const bool has_frame = frame != newest_frame_.end();
+    if (has_frame && frame->second > backfilled_) return true;
+    const uint64_t end = uint64_t{pgno} * page_bytes_;
+    if (end > file_bytes_) file_bytes_ = TANIST_TRY(handle_->db_bytes());
+    if (end > file_bytes_) return false;
+    if (!has_frame) return true;
+    Bytes in_file(page_bytes_);
+    TANIST_TRY(handle_->read_db(end - page_bytes_, in_file));
+    return std::ranges::equal(in_file, image);
 }
 
 }  // namespace tanist

@@ -33,6 +33,9 @@ class PageReader {
     Status read(uint32_t first, MutableBytes images);
     // The same, but page 1 keeps its stored write version.
     Status read_as_stored(uint32_t first, MutableBytes images);
+    // Whether the database stores the page as the last read() has returned it. An overwritten file
+    // may end before that page, or lack a frame that SQLite counts as written back.
+    Result<bool> is_stored(uint32_t pgno, ByteView image);
     // From now on read() shows the database as it is at this moment, whatever is committed later.
     // Requires: a read transaction is open on the handle's connection, until the last read().
     Status freeze();
@@ -52,6 +55,8 @@ class PageReader {
     uint32_t page_bytes_ = 0;
     uint32_t db_pages_ = 0;
     WalIndexHeader seen_;
+    uint32_t backfilled_ = 0;  // read before `seen_`, because a restart of the WAL clears it
+    uint64_t file_bytes_ = 0;  // as is_stored() has last seen them
     bool frozen_ = false;
     std::unordered_map<uint32_t, uint32_t> newest_frame_;
 };

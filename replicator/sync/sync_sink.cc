@@ -181,8 +181,10 @@ Status SyncSink::hash_range(SyncAsk& ask, Range& range) {
             const bool is_staged = staging_.has(first + i);
             if (!is_staged && !current_) continue;
             const Bytes& from = is_staged ? staged : present;
-            const Hash128 hash = hash128(ByteView(from).subspan(i * page_bytes, page_bytes));
-            if (is_staged || first + i <= current_->db_pages()) ask.hashes[done + i] = hash;
+            const ByteView image = ByteView(from).subspan(i * page_bytes, page_bytes);
+            const Hash128 hash = hash128(image);
+            if (is_staged || TANIST_TRY(current_->is_stored(first + i, image)))
+                ask.hashes[done + i] = hash;
             range.digests[done + i] = digest_of(first + i, hash);
         }
         done += part;

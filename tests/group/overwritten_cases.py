@@ -113,3 +113,33 @@ def a_wal_that_is_copied_with_its_database_is_no_former_wal(lab):
         shutil.copy(path, 'copy'), os.rename('copy', path)
     db.close(), lab.nodes['a'].send_signal(signal.SIGCONT), shows(B, 1, 2, 3)
     assert not notice(lab)
+
+
+def gets_the_zeroed_pages_behind_a_shorter_backup(lab, start):
+    create('old.db', 0), create(A, 1, megabytes=2), run(A, 'PRAGMA secure_delete=ON; DELETE FROM ballast'), start(lab)
+    db = lab.waiting(A, 'applied:1')
+    with stock(B) as reader:  # the WAL stays, and states the former size
+        insert(db, 2), reader.executescript('BEGIN; SELECT * FROM t'), insert(db, 3)
+        subprocess.run(['cp', 'old.db', B], check=True), eventually(lambda: digest(B) == digest(A))
+    insert(db, 4), run(B, 'PRAGMA wal_checkpoint(FULL)')
+    eventually(lambda: os.path.getsize(B) == os.path.getsize(A))
+
+
+@case
+def a_replica_gets_the_zeroed_pages_behind_a_shorter_backup(lab):
+    gets_the_zeroed_pages_behind_a_shorter_backup(lab, set_up)
+
+
+def is_repaired_although_its_wal_was_written_back(lab, start):
+    create(A, 1), shutil.copy(A, 'other'), start(lab)
+    db = lab.waiting(A, 'applied:1')
+    with stock(B) as reader:  # the WAL stays
+        reader.execute('SELECT * FROM t').fetchall(), insert(db, 2), reader.executescript('BEGIN; SELECT * FROM t')
+        run(B, 'PRAGMA wal_checkpoint'), copy_over(B)
+        eventually(lambda: 'is repaired' in (log := open('b.log').read()) or log.count('sync is installed') > 1)
+    db.execute('INSERT INTO ballast VALUES(1)'), run(B, 'PRAGMA wal_checkpoint(TRUNCATE)'), shows(B, 1, 2)
+
+
+@case
+def a_replica_is_repaired_although_its_wal_was_written_back(lab):
+    is_repaired_although_its_wal_was_written_back(lab, set_up)
