@@ -349,10 +349,13 @@ Status FileView::read_stored(uint32_t pgno, MutableBytes image) {
         const size_t bytes = TANIST_TRY(wal_.read_at(at, image));
         return bytes == image.size() ? ok_status() : changed();
     }
-    file_was_read_ = true;
-    const size_t bytes = TANIST_TRY(file_.read_at(uint64_t{pgno - 1} * page_bytes_, image));
-    std::ranges::fill(image.subspan(bytes), 0);
+    std::ranges::fill(image.subspan(TANIST_TRY(read_in_file(pgno, image))), 0);
     return ok_status();
+}
+
+Result<size_t> FileView::read_in_file(uint32_t pgno, MutableBytes image) {
+    file_was_read_ = true;
+    return file_.read_at(uint64_t{pgno - 1} * page_bytes_, image);
 }
 
 Status FileView::read(uint32_t pgno, MutableBytes image) {

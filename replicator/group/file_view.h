@@ -87,6 +87,10 @@ class FileView {
     // Page 1 is that of a writable database in WAL mode, whatever the file says.
     Status read(uint32_t pgno, MutableBytes image);
     bool was_read_from_wal(uint32_t pgno) const { return frames_.contains(pgno); }  // by read()
+    uint32_t frame_of(uint32_t pgno) const { return frames_.at(pgno); }  // if was_read_from_wal()
+    Status read_stored(uint32_t pgno, MutableBytes image);  // page 1 keeps its versions
+    // Ignores the WAL. Returns the number of bytes that the file has.
+    Result<size_t> read_in_file(uint32_t pgno, MutableBytes image);
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
     // As given to commit_moved(); 0 from an earlier version. Nothing: the database was not moved.
     Result<std::optional<int64_t>> successor();
@@ -127,7 +131,6 @@ class FileView {
     Status read_file_state(LockKind users);
     Status read_index(FilePlace& place) const;
     Status index_after(uint32_t frame);
-    Status read_stored(uint32_t pgno, MutableBytes image);
     std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
     bool continues(const FilePlace& known) const;
     bool is_padding(uint32_t frame) const;

@@ -130,6 +130,11 @@ def a_replica_gets_the_zeroed_pages_behind_a_shorter_backup(lab):
     gets_the_zeroed_pages_behind_a_shorter_backup(lab, set_up)
 
 
+@case
+def a_replica_of_a_group_gets_the_zeroed_pages_behind_a_shorter_backup(lab):
+    gets_the_zeroed_pages_behind_a_shorter_backup(lab, Groups.cluster)
+
+
 def is_repaired_although_its_wal_was_written_back(lab, start):
     create(A, 1), shutil.copy(A, 'other'), start(lab)
     db = lab.waiting(A, 'applied:1')
@@ -143,3 +148,18 @@ def is_repaired_although_its_wal_was_written_back(lab, start):
 @case
 def a_replica_is_repaired_although_its_wal_was_written_back(lab):
     is_repaired_although_its_wal_was_written_back(lab, set_up)
+
+
+@case
+def a_replica_of_a_group_is_repaired_although_its_wal_was_written_back(lab):
+    is_repaired_although_its_wal_was_written_back(lab, Groups.cluster)
+
+
+@case
+def a_shorter_backup_over_the_open_file_of_a_replica_does_not_reach_its_group(lab):
+    create('other', 0), create(A, 1, megabytes=2), lab.cluster()
+    db = lab.waiting(A, 'applied:1')
+    eventually(lambda: insert(db, 2) or os.path.exists(B + '-wal'))
+    wanted = digest(A)
+    copy_over(B), lab.must('switchover', 'a'), lab.streams('b')
+    assert digest(B) == wanted
