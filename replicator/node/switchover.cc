@@ -77,21 +77,6 @@ std::vector<Member> absent_replicas(const Control& control, std::vector<Member> 
     return members;
 }
 
-// A primary opens all connections, so no member may ever have used the founder's address.
-Status check_can_follow(const Site& site, const Member& target) {
-    if (site.host.endpoints().empty()) {
-        return refused("this primary listens nowhere, so it could not follow " + target.name +
-                       "; start its tanistd with --listen");
-    }
-    const std::string own = site.host.own_endpoint();
-    const bool lacks_keys = !site.settings.curve && is_local_endpoint(own) &&
-                            std::ranges::count(site.host.endpoints(), own) != 0;
-    if (target.plain || !lacks_keys) return ok_status();
-    return refused("this primary's address " + own +
-                   " is local and has no keys, so it could not follow " + target.name +
-                   "; listen on an address that the members reach, or set `curve`");
-}
-
 }  // namespace
 
 Status Handover::check_own_role() const {
@@ -170,7 +155,10 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     if (!found && asked.to.empty()) return refuse_for_absent(found.error().message);
     const Member target = TANIST_TRY(std::move(found));
     const Member* voter = elections_.host()->list().at(target.endpoint);
-    TANIST_TRY(check_can_follow(site_, target));
+    if (site_.host.endpoints().empty()) {
+        return refused("this primary listens nowhere, so it could not follow " + target.name +
+                       "; start its tanistd with --listen");
+    }
     if (!elections_.list().may_lead(target.key)) {
         return refused(target.name +
                        "'s key may not lead this cluster; allow it: tanist members allow-lead " +

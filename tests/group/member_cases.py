@@ -219,11 +219,3 @@ def a_moved_primary_stays_fenced_if_only_a_removed_member_follows(lab):
     eventually(lambda: 'streaming' in [one['state'] for one in lab.must('status', 'd')['replicas']])
     lab.must('resume', 'd')  # the daemon checks its fence after each command
     assert 'may be the primary' in str(lab.tanist('unfence', 'd')) and is_read_only('d/x.db')
-
-
-@case
-def a_founder_that_no_member_with_keys_can_reach_keeps_its_role(lab):
-    use_invitations(lab), create('a/x.db'), lab.must('init', 'a'), lab.start('b', '--curve', 'true')
-    lab.add('a', 'b'), lab.start('a'), lab.streams('a')
-    assert 'could not follow' in str(lab.tanist('switchover', 'a'))
-    lab.stop('a'), lab.start('a', '--curve', 'true'), lab.must('switchover', 'a'), lab.streams('b')
