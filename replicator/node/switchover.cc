@@ -118,15 +118,13 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    const std::string lacks =
-        what_successor_lacks(status_document(site_.layout), target.name, said);
-    if (!lacks.empty()) {
-        begun.result["warning"] = lacks;
-    } else if (waived_rule(site_.control, boot_now())) {
-        const std::string warning = "the degrade ends with this node's role; if commits fail on " +
-                                    target.name + ", run `tanist degrade` there";
-        begun.result["warning"] = warning;
+    std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);
+    if (waived_rule(site_.control, boot_now())) {
+        if (!warning.empty()) warning += "; also, ";
+        warning += "the degrade ends with this node's role; if commits fail on " + target.name +
+                   ", run `tanist degrade` there";
     }
+    if (!warning.empty()) begun.result["warning"] = warning;
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)
         return refused(target.name +

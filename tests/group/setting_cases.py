@@ -225,3 +225,11 @@ def an_ack_from_before_the_join_counts_after_a_promotion(lab):
     lab.start('b'), lab.stop('b'), lab.set('b', ack='durable:1', ack_timeout='100ms')
     create(A), lab.cluster(), lab.fail_over()
     assert failure(lab.connect('b/x.db'), 'INSERT INTO t VALUES(1)') in (ROLLED_BACK, UNCONFIRMED)
+
+
+@case
+def a_switchover_warns_of_both_the_archive_and_the_degrade(lab):
+    create('a/x.db'), lab.cluster('abc', ack='durable:2', archive=lab.folder + '/archive'), lab.wait_archived('a')
+    lab.kill('c'), lab.streams('a'), lab.must('degrade', 'a')
+    warning = lab.must('switchover', 'a', '--to', 'b', '--dry-run')['warning']
+    assert 'has no archive' in warning and 'the degrade ends' in warning
