@@ -101,6 +101,9 @@ std::string settings_of(const failover::Config& config) {
     if (config.lease_mode == failover::LeaseMode::writes_only)
         settings += ", lease_mode=writes_only";
     if (config.on_app_exit == failover::OnAppExit::release) settings += ", on_app_exit=release";
+    if (config.authority()) settings += ", and the former `authority`";
+    // The voters store a majority as a number.
+    if (config.sync_k > 0) settings += "; if the founder had ack=durable:majority, keep that";
     return settings;
 }
 
