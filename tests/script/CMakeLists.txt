@@ -44,7 +44,8 @@ if(TARGET manual)
            without_its_wals_follows a_split_moves costs_a_voter_no_commit
            an_unknown_schema_stops a_timeout_damages a_retry_that_changes program_has_reset
            from_its_copy_at behind_a_long_path idle_successor_cannot_sync
-           a_failed_call_joins_no_former_wal parses_no_schema)
+           a_failed_call_joins_no_former_wal parses_no_schema
+           makes_no_database_behind repaired_although_its_wal)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})
