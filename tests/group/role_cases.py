@@ -122,17 +122,18 @@ def diverge_without(lab, *lost):
         os.rename(path, 'lost-' + os.path.basename(path))
     lab.start('c')
     shows('c/x.db', 1)
-    assert lab.saved('c') == [[1, 2]] and not os.path.exists('c/.group-tanist/alarm')
+    assert lab.saved('c') == [[1, 2]]
+    return lab.must('status', 'c')['alarm']
 
 
 @case
 def a_replica_without_pack_saves_the_diverged_commits_of_its_files(lab):
-    diverge_without(lab, 'c/.group')
+    assert 'may be only in the log' in diverge_without(lab, 'c/.group')
 
 
 @case
 def a_replica_without_pack_and_log_saves_them_too(lab):
-    diverge_without(lab, 'c/.group', 'c/.group-tanist/log')
+    assert not diverge_without(lab, 'c/.group', 'c/.group-tanist/log')
 
 
 @case
