@@ -169,7 +169,8 @@ TEST_CASE("claim: a promotion that died before its gate opened has fenced the ol
     const Epoch before = node_of(trio.c).epoch;
     {
         const WriteLock keeps_the_gate_shut(trio.b.db);
-        std::thread order([&] { trio.run("promote b.db --yes"); });
+        // Only force begins an election beside that lock. A majority answers, so it still votes.
+        std::thread order([&] { trio.run("promote b.db --yes --force --accept-loss"); });
         const bool kept = eventually([&] { return promised_by(trio.c) > before; });
         trio.b.daemon.kill();
         order.join();
