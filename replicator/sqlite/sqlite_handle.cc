@@ -158,9 +158,8 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
                       (options.create ? SQLITE_OPEN_CREATE : 0);
     const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
-    const bool has_wal = !options.parses_schema && handle->opens_wal_without_schema();
-    api.busy_timeout(handle->db_, options.busy_timeout_ms);  // only now, or both tries would wait
-    const Status entered = has_wal ? ok_status() : handle->enter_wal_mode(options);
+    api.busy_timeout(handle->db_, options.busy_timeout_ms);
+    const Status entered = handle->enter_wal_mode(options);
     // A file may look damaged only through another file's WAL. A checkpoint would make that true.
     if (!options.checkpoints_at_close || (!entered && entered.error().code == Errc::corrupt))
         api.db_config(handle->db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, static_cast<int*>(nullptr));
@@ -170,16 +169,16 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     return handle;
 }
 
-// The pragmas `synchronous` and `journal_mode` parse the schema. False: they are needed, or the
-// read has failed, and enter_wal_mode() says why.
-bool SqliteHandle::opens_wal_without_schema() {
-    // An auto-extension that has set `synchronous` has read the database for that.
-    return !has_open_wal(*api_, db_) && syncs_by_default(*api_, db_) && touch() &&
-           has_open_wal(*api_, db_);
-}
-
 // Reads once, so that SQLite opens the WAL, recovers it if needed, and maps the wal-index.
 Status SqliteHandle::enter_wal_mode(const Options& options) {
+    // The pragmas `synchronous` and `journal_mode` parse the schema, and are seldom needed.
+    // An auto-extension that has set `synchronous` has opened the WAL for that.
+    if (!options.parses_schema && !has_open_wal(*api_, db_) && syncs_by_default(*api_, db_)) {
+        const int rc = query(*api_, db_, kReadWithoutSchema).rc;
+        if (rc == SQLITE_OK && has_open_wal(*api_, db_)) return ok_status();
+        // The next read would wait for the same lock again.
+        if (code_of(rc) == Errc::busy) return refusal(rc, path_, api_->errmsg(db_));
+    }
     const LoadedSchema schema = load_schema(*api_, db_, path_);
     if (schema.rc != SQLITE_OK) return refusal(schema.rc, path_, schema.complaint);
     // Compile options and the application's auto-extensions may have set another value.

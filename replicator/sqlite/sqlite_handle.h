@@ -112,7 +112,6 @@ class SqliteHandle {
   private:
     struct SharedLocks;
     SqliteHandle();
-    bool opens_wal_without_schema();
     Status enter_wal_mode(const Options& options);
     Status configure();
     Status find_files();

@@ -35,10 +35,9 @@ def a_groups_primary_parses_no_schema_for_a_fence(lab):
 @case
 def an_engine_parses_no_schema_when_a_program_opens_the_database_again(lab):
     create_with_large_schema(A), set_up(lab), insert(db := lab.waiting(A), 1), db.close()
-
-    def opens_without_the_schema():
+    for _ in range(20):  # sometimes the engine meets the program's recovery of the wal-index
         eventually(lambda: not os.path.exists(A + '-wal')), (before := lab.bytes_read('a'))
         with contextlib.closing(lab.waiting(A)) as db:
-            return insert(db, 2) or lab.bytes_read('a') - before < SCHEMA_BYTES
-    assert any(opens_without_the_schema() for _ in range(5))  # under load, a few opens still parse it
+            insert(db, 2)
+            assert lab.bytes_read('a') - before < SCHEMA_BYTES
     become_equal('a', 'b')
