@@ -134,6 +134,16 @@ groups:
           summary: "{{ $labels.instance }} cannot archive"
           description: "Read the reason with tanist status."
 
+      - alert: TanistArchiveEnded
+        expr: >
+          (tanist_takes_writes == 1 unless tanist_archive_failing)
+          and on (database) count_over_time(tanist_archive_failing[3d])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} archives nothing, but {{ $labels.database }} had an archive"
+          description: "Give that node the archive setting and restart it. This alert ends after three days."
+
       - alert: TanistExtensionBypassed
         expr: tanist_bypassed_seconds_ago < 600
         labels: {severity: warning}

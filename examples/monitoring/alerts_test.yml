@@ -107,6 +107,20 @@ tests:
           - {labels: '{alertname="TanistExtensionBypassed"}', value: 1}
           - {labels: '{alertname="TanistArchiveFails"}', value: 1}
 
+  - name: a successor without an archive is noticed, and one with an archive is not
+    interval: 15s
+    input_series:
+      - {series: 'tanist_archive_failing{job="tanist", database="app", instance="a"}', values: 0x4 stale}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="b"}', values: 0x4 1x56}
+      - {series: 'tanist_archive_failing{job="tanist", database="shop", instance="c"}', values: 0x4 stale}
+      - {series: 'tanist_archive_failing{job="tanist", database="shop", instance="d"}', values: _x5 0x56}
+      - {series: 'tanist_takes_writes{job="tanist", database="shop", instance="d"}', values: 0x4 1x56}
+    promql_expr_test:
+      - expr: group by (instance) (max_over_time(ALERTS{alertname="TanistArchiveEnded", alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{instance="b"}', value: 1}
+
   - name: silence is not health
     interval: 15s
     input_series: []
