@@ -62,13 +62,6 @@ bool was_overwritten(const FilePlace& known, const FilePlace& now) {
     return no_checkpoint && known.stamp_counts && known.stamp != now.stamp;
 }
 
-bool is_at_rest(const std::string& path, const FilePlace& place) {
-    if (!place.stamp_counts || place.backfilled != place.wal.max_frame) return false;
-    if (path_exists(path + "-wal")) return false;
-    const Result<FileStamp> stamp = stamp_of(path);
-    return stamp && *stamp == place.stamp;
-}
-
 Status remove_wal_of(const std::string& path) {
     for (const char* suffix : {"-wal", "-shm", "-journal"}) TANIST_TRY(remove_path(path + suffix));
     return ok_status();
@@ -587,14 +580,6 @@ void FileView::close() {
     file_.close();
     wal_.close();
     index_.close();
-}
-
-Status refuse_own_node(const std::string& path) {
-    if (!path_exists(path + "-tanist/node") || !stat_path(path + "-tanist")) return ok_status();
-    return invalid(path +
-                   " is replicated by itself, so the group leaves it out; move it away, or "
-                   "remove " +
-                   path + "-tanist");
 }
 
 }  // namespace tanist

@@ -41,15 +41,12 @@ struct FilePlace {
 
 // True if the file has changed beside the same WAL, and not by a checkpoint.
 bool was_overwritten(const FilePlace& known, const FilePlace& now);
-// A quick test that succeeds only for a file without a WAL.
-bool is_at_rest(const std::string& path, const FilePlace& place);
 Status remove_wal_of(const std::string& path);
 // A connection that never waits. SQLite's open of a FIFO beside the database would.
 // A WAL is `known` if a program uses it, or if this node has written or compared its state.
 enum class WalOrigin { unknown, known };
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal = WalOrigin::unknown);
-Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` exists
 
 // Makes a database empty and read-only for good. `image` is its page 1. `successor` is the identity
 // of the file that has its data. Requires: WRITE.

@@ -30,6 +30,21 @@ void for_each_field(Known& known, Visit visit) {
 
 }  // namespace
 
+bool is_at_rest(const std::string& path, const FilePlace& place) {
+    if (!place.stamp_counts || place.backfilled != place.wal.max_frame) return false;
+    if (path_exists(path + "-wal")) return false;
+    const Result<FileStamp> stamp = stamp_of(path);
+    return stamp && *stamp == place.stamp;
+}
+
+Status refuse_own_node(const std::string& path) {
+    if (!path_exists(path + "-tanist/node") || !stat_path(path + "-tanist")) return ok_status();
+    return invalid(path +
+                   " is replicated by itself, so the group leaves it out; move it away, or "
+                   "remove " +
+                   path + "-tanist");
+}
+
 Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                const KnownFile& known, uint32_t last) {
     PageList pages;
