@@ -51,6 +51,7 @@ bool is_locked_by_other_process(const File& file, ByteRange range);
 bool try_lock(const File& file, ByteRange range, LockKind kind);
 void unlock(const File& file, ByteRange range);
 
+Status remove_wal_of(const std::string& path);
 bool is_write_protected(const std::string& path);
 void let_owner_write(const std::string& path);
 Status copy_permissions(const std::string& from, const File& to);

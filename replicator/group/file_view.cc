@@ -54,19 +54,6 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
 
 }  // namespace
 
-// Only a checkpoint writes the file, and it says so in the wal-index first.
-bool was_overwritten(const FilePlace& known, const FilePlace& now) {
-    const bool no_checkpoint = known.wal.salt == now.wal.salt &&
-                               known.backfilled == now.backfilled &&
-                               known.backfilled == now.backfill_attempted;
-    return no_checkpoint && known.stamp_counts && known.stamp != now.stamp;
-}
-
-Status remove_wal_of(const std::string& path) {
-    for (const char* suffix : {"-wal", "-shm", "-journal"}) TANIST_TRY(remove_path(path + suffix));
-    return ok_status();
-}
-
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal) {
     for (const char* suffix : {"-wal", "-shm", "-journal"}) {
@@ -134,6 +121,7 @@ Status FileView::refresh() {
     const Result<FileStamp> after = stamp_of(path_);
     if (!after || after->inode != stamp->inode) return changed();
     place_.stamp_counts = *after == *stamp && !is_recent(*stamp, clock_ns);
+    place_.stamp = *after;  // includes every checkpoint that the wal-index has shown as finished
     return is_open_ || place_.stamp_counts || held_ == Held::file ? ok_status() : changed();
 }
 
@@ -317,15 +305,36 @@ bool FileView::restarts(const FilePlace& known, PageList& pages) const {
            std::ranges::none_of(repeated, [&](uint32_t frame) { return is_padding(frame); });
 }
 
+// Whether a checkpoint explains a write to the file. A recovery claims that one has begun, so only
+// the known wal-index is believed. `has_later_frames`: the known WAL grew, and was restarted.
+bool FileView::is_checkpointed(const FilePlace& known, bool has_later_frames) const {
+    if (known.index_id == 0 || known.index_id != place_.index_id) return false;
+    const auto shows_one = [&](const FilePlace& now) {
+        if (now.wal.salt == known.wal.salt)
+            return now.backfilled != known.backfilled ||
+                   now.backfill_attempted != known.backfill_attempted;
+        return has_later_frames || known.backfilled != known.wal.max_frame ||
+               now.backfill_attempted != 0 || now.wal.salt != place_.wal.salt;
+    };
+    // The stamp is newer than the rest of `place_`. A checkpoint counts its frames before it
+    // unlocks.
+    FilePlace now;
+    return shows_one(place_) ||
+           (place_.backfill_attempted != place_.backfilled &&
+            (is_exclusive_ || lock_on(index_, kCheckpointLock) != LockKind::none)) ||
+           !read_index(now) || shows_one(now);
+}
+
 Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) {
     const std::optional<PageList> unknown;
-    if (known.stamp.inode != place_.stamp.inode || was_overwritten(known, place_)) return unknown;
+    if (known.stamp.inode != place_.stamp.inode) return unknown;
     const bool file_has_known = known.stamp_counts && place_.stamp_counts &&
                                 known.stamp == place_.stamp &&
                                 known.backfilled == known.wal.max_frame;
     PageList pages;
     const bool grew = continues(known);
     if (!grew && !file_has_known && !restarts(known, pages)) return unknown;
+    if (known.stamp != place_.stamp && !is_checkpointed(known, !pages.empty())) return unknown;
     const uint32_t after = grew ? known.wal.max_frame : 0;
     TANIST_TRY(index_after(after));
     for (const auto& [pgno, frame] : frames_) {

@@ -39,9 +39,6 @@ struct FilePlace {
     bool in_rollback_mode = false;  // false also if that is not known
 };
 
-// True if the file has changed beside the same WAL, and not by a checkpoint.
-bool was_overwritten(const FilePlace& known, const FilePlace& now);
-Status remove_wal_of(const std::string& path);
 // A connection that never waits. SQLite's open of a FIFO beside the database would.
 // A WAL is `known` if a program uses it, or if this node has written or compared its state.
 enum class WalOrigin { unknown, known };
@@ -133,6 +130,7 @@ class FileView {
     bool is_padding(uint32_t frame) const;
     bool has_last_frame_of(const WalIndexHeader& wal) const;
     bool restarts(const FilePlace& known, PageList& pages) const;
+    bool is_checkpointed(const FilePlace& known, bool has_later_frames) const;
     bool is_connected() const;
     Status lock_wal();
     Status commit_mark(bool marked);

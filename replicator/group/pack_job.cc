@@ -28,6 +28,15 @@ bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
            packed.modified_ns == now.stamp.modified_ns && packed.identity == now.stamp.identity();
 }
 
+// Whether the file was written beside a WAL that has every commit since the packed state. After a
+// boot, the WAL may have lost some.
+bool is_touched(const PackedFile& packed, const KnownFile& known, const FilePlace& now) {
+    const FilePlace& then = known.place;
+    return then.stamp != now.stamp && then.wal.max_frame != 0 && then.wal.salt == now.wal.salt &&
+           known.tag != tag_of_earlier_boot(known.tag) &&
+           (known.tag == packed.tag || continues_wal(packed, now));
+}
+
 }  // namespace
 
 // A power cut can empty a WAL, too. So a file with later commits stays the truth, and so does one
@@ -71,7 +80,7 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, con
     job.is_repeated_ = tag_of_earlier_boot(known.tag) != tag_of_earlier_boot(job.file_.tag);
     job.is_unwritten_ = known.tag == tag_of_earlier_boot(job.file_.tag) &&
                         known.place.stamp == view.place().stamp && view.place().wal.max_frame == 0;
-    job.is_touched_ = known.place.wal.max_frame != 0 && was_overwritten(known.place, view.place());
+    job.is_touched_ = is_touched(job.file_, known, view.place());
     const bool resumes = earlier.tag == job.file_.tag && earlier.tag == known.tag;
     KnownFile from = known;
     if (resumes) from.place = earlier.place;

@@ -72,7 +72,7 @@ class PackJob {
     bool is_new_ = false;
     bool is_damaged_ = false;
     bool is_unwritten_ = false;
-    bool is_touched_ = false;  // beside its WAL: by a foreign write, or only by chmod or touch
+    bool is_touched_ = false;  // beside its WAL: by a foreign write, a checkpoint, chmod or touch
     bool is_other_ = false;
     bool differs_beneath_wal_ = false;
     bool is_repeated_ = false;

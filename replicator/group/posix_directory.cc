@@ -109,6 +109,11 @@ bool try_lock(const File& file, ByteRange range, LockKind kind) {
 
 void unlock(const File& file, ByteRange range) { control_lock(file, F_OFD_SETLK, F_UNLCK, range); }
 
+Status remove_wal_of(const std::string& path) {
+    for (const char* suffix : {"-wal", "-shm", "-journal"}) TANIST_TRY(remove_path(path + suffix));
+    return ok_status();
+}
+
 bool is_write_protected(const std::string& path) {
     const Result<FileStat> found = stat_path(path);
     return found && (found->mode & 0222) == 0 && ::geteuid() != 0;

@@ -1,0 +1,54 @@
+"""A primary's file is restored beside its WAL, and SQLite goes on before the daemon looks."""
+import shutil
+import signal
+
+from groups import *
+from sync_cases import A, B, set_up, start
+from window_cases import copy_over, end_equal
+
+
+def create_with_other():
+    """The file `other` has a row in a page that no commit writes."""
+    create(A, 1), shutil.copy(A, 'other'), run('other', 'INSERT INTO ballast VALUES(7)')
+
+
+@contextlib.contextmanager
+def paused(lab):
+    lab.nodes['a'].send_signal(signal.SIGSTOP), os.waitpid(lab.nodes['a'].pid, os.WUNTRACED)
+    yield
+    lab.nodes['a'].send_signal(signal.SIGCONT)
+
+
+def kill_program(lab):
+    lab.processes[-1].kill(), lab.processes[-1].wait()
+
+
+def await_look(lab):
+    """The packer has seen the file and its wal-index as they are now."""
+    lab.must('verify', 'a')
+
+
+@case
+def a_recovery_hides_no_restore_from_a_groups_primary(lab):
+    create_with_other(), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    with paused(lab):
+        kill_program(lab), copy_over(A), lab.program(A, 'INSERT INTO t VALUES(3)')
+    end_equal()
+    assert removed('b') == [[1, 2]] and 'beside its former -wal' in lab.must('status', 'a')['notice']
+
+
+@case
+def an_earlier_recovery_hides_no_restore_from_a_groups_primary(lab):
+    create_with_other(), lab.cluster()
+    with paused(lab):
+        lab.program(A, 'INSERT INTO t VALUES(2)'), kill_program(lab), lab.program(A, 'SELECT * FROM t')
+    shows(B, 1, 2), copy_over(A), end_equal()
+
+
+@case
+def a_restart_of_the_wal_hides_no_restore_from_a_groups_primary(lab):
+    create_with_other(), lab.cluster(), (db := lab.connect(A)).executescript('INSERT INTO t VALUES(2);' * 5)
+    db.executescript('PRAGMA wal_checkpoint;' + 'INSERT INTO t VALUES(3);' * 3 + 'PRAGMA wal_checkpoint'), await_look(lab)
+    with paused(lab):
+        copy_over(A), insert(db, 4)
+    end_equal()
