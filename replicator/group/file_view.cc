@@ -335,7 +335,8 @@ Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) 
     const bool grew = continues(known);
     if (!grew && !file_has_known && !restarts(known, pages)) return unknown;
     if (known.stamp != place_.stamp && !is_checkpointed(known, !pages.empty())) return unknown;
-    const uint32_t after = grew ? known.wal.max_frame : 0;
+    // After a recovery, frames that were written back count again. A restored file may lack them.
+    const uint32_t after = grew && place_.backfilled >= known.backfilled ? known.wal.max_frame : 0;
     TANIST_TRY(index_after(after));
     for (const auto& [pgno, frame] : frames_) {
         if (frame > after) pages.push_back(pgno);
@@ -344,9 +345,9 @@ Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) 
     return std::optional(std::move(pages));
 }
 
-Status FileView::read_stored(uint32_t pgno, MutableBytes image) {
+Status FileView::read_after(uint32_t frame, uint32_t pgno, MutableBytes image) {
     if (!frames_.contains(pgno)) TANIST_TRY(index_after(0));
-    if (const auto found = frames_.find(pgno); found != frames_.end()) {
+    if (const auto found = frames_.find(pgno); found != frames_.end() && found->second > frame) {
         const uint64_t at = wal_frame_offset(found->second, page_bytes_) + kWalFrameHeaderBytes;
         const size_t bytes = TANIST_TRY(wal_.read_at(at, image));
         return bytes == image.size() ? ok_status() : changed();
@@ -361,7 +362,7 @@ Result<size_t> FileView::read_in_file(uint32_t pgno, MutableBytes image) {
 }
 
 Status FileView::read(uint32_t pgno, MutableBytes image) {
-    TANIST_TRY(read_stored(pgno, image));
+    TANIST_TRY(read_after(place_.backfilled, pgno, image));
     if (pgno == 1 && image[kWriteVersionAt] != kWriteVersionMoved)
         image[kWriteVersionAt] = image[kReadVersionAt] = kVersionWal;
     return ok_status();

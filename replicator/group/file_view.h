@@ -78,11 +78,14 @@ class FileView {
 
     // At least the pages that were written since. Nothing: any page may differ.
     Result<std::optional<PageList>> changed_since(const FilePlace& known);
+    // Like SQLite, this ignores the frames that were written back.
     // Page 1 is that of a writable database in WAL mode, whatever the file says.
     Status read(uint32_t pgno, MutableBytes image);
-    bool was_read_from_wal(uint32_t pgno) const { return frames_.contains(pgno); }  // by read()
+    // After a read of this page: whether read_stored() takes it from the WAL.
+    bool was_read_from_wal(uint32_t pgno) const { return frames_.contains(pgno); }
     uint32_t frame_of(uint32_t pgno) const { return frames_.at(pgno); }  // if was_read_from_wal()
-    Status read_stored(uint32_t pgno, MutableBytes image);  // page 1 keeps its versions
+    // Also takes a frame that was written back. Page 1 keeps its versions.
+    Status read_stored(uint32_t pgno, MutableBytes image) { return read_after(0, pgno, image); }
     // Ignores the WAL. Returns the number of bytes that the file has.
     Result<size_t> read_in_file(uint32_t pgno, MutableBytes image);
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
@@ -125,6 +128,7 @@ class FileView {
     Status read_file_state(LockKind users);
     Status read_index(FilePlace& place) const;
     Status index_after(uint32_t frame);
+    Status read_after(uint32_t frame, uint32_t pgno, MutableBytes image);  // or else the file
     std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
     bool continues(const FilePlace& known) const;
     bool is_padding(uint32_t frame) const;

@@ -52,3 +52,14 @@ def a_restart_of_the_wal_hides_no_restore_from_a_groups_primary(lab):
     with paused(lab):
         copy_over(A), insert(db, 4)
     end_equal()
+
+
+@case
+def a_group_follows_a_restored_file_that_lacks_what_was_written_back(lab):
+    create(A, 1), shutil.copy(A, 'other'), lab.cluster()
+    lab.program(A, 'INSERT INTO t VALUES(2); PRAGMA wal_checkpoint'), await_look(lab)
+    copy_over(A), shows(A, 1), shows(B, 1), await_look(lab)
+    assert removed('b') == [[1, 2]]
+    with paused(lab):  # a recovery brings the frames back
+        kill_program(lab), lab.program(A, 'SELECT * FROM t')
+    shows(A, 1, 2), shows(B, 1, 2)
