@@ -528,14 +528,16 @@ void CaptureLoop::leave_moved_file() {
     const bool is_other = !found || found->id() != file_lock_.id();
     if (!is_other && capturer_->is_file_unchanged() && (wal_is_ours() || file_lock_.others()))
         return;
-    const bool would_write_back = !is_other && wal_is_ours() && !has_connections();
+    // The close writes a removed WAL back, too. But the packer's connection outlasts this one.
+    const bool is_pack = options_.layout.is_group();
+    const bool would_write_back = !is_other && (wal_is_ours() || !is_pack) && !has_connections();
     if (would_write_back && capturer_->check_file(true) == FileChange::restored) {
         drop_wal();
         return;
     }
     note(NoteLevel::warning, "the database file was moved, replaced or deleted",
          {{"database", options_.layout.db}});
-    if (options_.layout.is_group()) view_.lost_sync.store(true);  // the packer has the former file
+    if (is_pack) view_.lost_sync.store(true);  // the packer has the former file
     file_use_.replaced.fetch_add(1);
     control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();

@@ -27,6 +27,9 @@ ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool
 // the database: the first connection creates a new wal-index, and the last one deletes the WAL.
 Status refuse_foreign_writers(const std::string& db, bool other_names = false);
 
+// True if `path` names a file, and not the known one. False also if either is unknown.
+bool is_other_file(const std::string& path, uint64_t inode);
+
 // The other processes that have a database open with a removed WAL. Their close may write that WAL
 // over the file, and delete the present one.
 class UsersOfRemovedWals {

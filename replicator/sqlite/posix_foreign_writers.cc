@@ -166,6 +166,11 @@ std::string describe_foreign_writers(const std::string& db, const std::string& w
            "the same path and SQLite's own locks: no hard link, file mount, FUSE or EXCLUSIVE mode";
 }
 
+bool is_other_file(const std::string& path, uint64_t inode) {
+    const uint64_t named = inode_at(path);
+    return inode != 0 && inode != kNoInode && named != kNoInode && named != inode;
+}
+
 Status refuse_foreign_writers(const std::string& db, bool other_names) {
     const std::string writers = find_foreign_writers(db, other_names);
     if (writers.empty()) return ok_status();

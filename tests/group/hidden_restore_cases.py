@@ -3,7 +3,7 @@ import shutil
 import signal
 
 from groups import *
-from sync_cases import A, B, set_up, start
+from sync_cases import A, B, set_up
 from window_cases import copy_over, end_equal
 
 
@@ -63,3 +63,19 @@ def a_group_follows_a_restored_file_that_lacks_what_was_written_back(lab):
     with paused(lab):  # a recovery brings the frames back
         kill_program(lab), lab.program(A, 'SELECT * FROM t')
     shows(A, 1, 2), shows(B, 1, 2)
+
+
+@contextlib.contextmanager
+def removed_under_the_engine(lab, *suffixes):
+    """The application has ended, and the engine of a single database has not written its WAL back yet."""
+    create_with_other(), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    with paused(lab):
+        kill_program(lab), [os.remove(A + suffix) for suffix in suffixes]
+        yield
+
+
+@case
+def the_engine_writes_no_removed_wal_into_a_restored_file(lab):
+    with removed_under_the_engine(lab, '-wal', '-shm'):
+        copy_over(A), (db := stock(A).thing).execute('INSERT INTO ballast VALUES(8)')
+    eventually(lambda: 'was removed' in lab.problems(A)), db.close(), shows(B, 1), end_equal()

@@ -11,6 +11,7 @@
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
+#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 namespace {
@@ -206,7 +207,7 @@ FileChange Capturer::State::check_file(bool in_use) {
     const WalExtent end = wal_extent().value_or(*before);
     if (found == FileChange::restored) {
         const bool is_joined =
-            end != file_checked_at &&
+            end != file_checked_at && !is_other_file(handle.path() + "-wal", wal_inode) &&
             options.overwrites->wal_is_newer(handle.path(), file_checked_ns, in_use);
         record_change(found, is_joined ? WalExtent{} : end);
         if (end.frames > 0) control.set_notice(Topic::restore, kRestoredInUse);
