@@ -526,11 +526,17 @@ void CaptureLoop::leave_moved_file() {
     auto found = stat_path(options_.layout.db);
     if (!found && found.error().code != Errc::not_found) return;
     const bool is_other = !found || found->id() != file_lock_.id();
-    if (!is_other && capturer_->is_file_unchanged() && (wal_is_ours() || file_lock_.others()))
+    const bool is_pack = options_.layout.is_group();
+    // Our wal-index lacks the commits of later programs. The lock keeps the close from using it.
+    const bool has_former_index = !is_other && !is_pack && !keeps_open_.load() &&
+                                  capturer_->has_former_index() && wal_is_ours() &&
+                                  !has_connections() && file_lock_.take();
+    if (!is_other && !has_former_index && capturer_->is_file_unchanged() &&
+        (wal_is_ours() || file_lock_.others()))
         return;
     // The close writes a removed WAL back, too. But the packer's connection outlasts this one.
-    const bool is_pack = options_.layout.is_group();
-    const bool would_write_back = !is_other && (wal_is_ours() || !is_pack) && !has_connections();
+    const bool would_write_back =
+        !is_other && !has_former_index && (wal_is_ours() || !is_pack) && !has_connections();
     if (would_write_back && capturer_->check_file(true) == FileChange::restored) {
         drop_wal();
         return;

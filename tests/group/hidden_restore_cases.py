@@ -79,3 +79,11 @@ def the_engine_writes_no_removed_wal_into_a_restored_file(lab):
     with removed_under_the_engine(lab, '-wal', '-shm'):
         copy_over(A), (db := stock(A).thing).execute('INSERT INTO ballast VALUES(8)')
     eventually(lambda: 'was removed' in lab.problems(A)), db.close(), shows(B, 1), end_equal()
+
+
+@case
+def the_engine_leaves_a_removed_shm_when_the_later_programs_end(lab):
+    with removed_under_the_engine(lab, '-shm'):
+        (db := stock(A).thing).executescript('CREATE TABLE u(v); PRAGMA wal_checkpoint; INSERT INTO t VALUES(3)')
+    eventually(lambda: '-shm was removed' in lab.problems(A)), db.close()
+    shows(B, 1, 2, 3), end_equal(), eventually(lambda: not lab.problems(A))

@@ -15,6 +15,10 @@ constexpr Nanos kForeignPollEvery = 1s;
 
 }  // namespace
 
+bool Capturer::has_former_index() const {
+    return is_other_file(state_->handle.path() + "-shm", state_->index_inode);
+}
+
 // While the WAL file is unchanged, this costs one look at its modification time.
 Status Capturer::State::poll_foreign_commits(Instant now) {
     if (now < foreign_poll_not_before || !caught_up) return say_foreign();

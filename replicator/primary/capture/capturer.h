@@ -108,6 +108,8 @@ class Capturer {
     // False: the database file is not the one that close_cleanly() left, or that start() found
     // unchanged, although no commit was written since.
     bool is_file_unchanged();
+    // True if the -shm was removed, and a later program has made another one.
+    bool has_former_index() const;
     // Compares the database file with what the last checkpoint left. `in_use`: a program has the
     // database open, or is closing it. If a program has built on a restored file, a gap follows.
     FileChange check_file(bool in_use);
