@@ -29,6 +29,12 @@ Status refuse_foreign_writers(const std::string& db, bool other_names = false);
 
 // True if `path` names a file, and not the known one. False also if either is unknown.
 bool is_other_file(const std::string& path, uint64_t inode);
+struct KnownWal {  // inodes
+    uint64_t wal = 0;
+    uint64_t index = 0;
+};
+// refused: one of these files was removed, and later programs use another one.
+Status refuse_later_wal(const std::string& db, KnownWal ours);
 
 // The other processes that have a database open with a removed WAL. Their close may write that WAL
 // over the file, and delete the present one.

@@ -171,6 +171,17 @@ bool is_other_file(const std::string& path, uint64_t inode) {
     return inode != 0 && inode != kNoInode && named != kNoInode && named != inode;
 }
 
+// A reader makes an empty WAL, too.
+Status refuse_later_wal(const std::string& db, KnownWal ours) {
+    const bool has_index = is_other_file(db + "-shm", ours.index);
+    if (!has_index && (!is_other_file(db + "-wal", ours.wal) || is_missing_or_empty(db + "-wal")))
+        return ok_status();
+    const std::string file = has_index ? "-shm" : "-wal";
+    return refused("the " + file +
+                   " was removed under a program, so later programs are not replicated; "
+                   "end all programs that have the database open");
+}
+
 Status refuse_foreign_writers(const std::string& db, bool other_names) {
     const std::string writers = find_foreign_writers(db, other_names);
     if (writers.empty()) return ok_status();

@@ -87,3 +87,18 @@ def the_engine_leaves_a_removed_shm_when_the_later_programs_end(lab):
         (db := stock(A).thing).executescript('CREATE TABLE u(v); PRAGMA wal_checkpoint; INSERT INTO t VALUES(3)')
     eventually(lambda: '-shm was removed' in lab.problems(A)), db.close()
     shows(B, 1, 2, 3), end_equal(), eventually(lambda: not lab.problems(A))
+
+
+@case
+def the_status_names_a_wal_that_was_removed_under_the_engine(lab):
+    with removed_under_the_engine(lab, '-wal'):
+        (db := stock(A).thing).execute('INSERT INTO ballast VALUES(8)')
+    eventually(lambda: '-wal was removed' in lab.problems(A))
+
+
+@case
+def no_switchover_leaves_the_commits_of_a_later_wal_behind(lab):
+    with removed_under_the_engine(lab, '-wal', '-shm'):
+        copy_over(A), insert(db := stock(A).thing, 3)
+    assert 'error' in lab.tanist('switchover', A)
+    db.close(), shows(B, 1, 3)

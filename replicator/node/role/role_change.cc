@@ -11,6 +11,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/sqlite/foreign_writers.h"
 #include "replicator/status/advice.h"
 
 namespace tanist {
@@ -397,6 +398,8 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
+    const KnownWal captured{.wal = site_.control->wal_inode, .index = site_.control->index_inode};
+    if (!site_.layout.is_group()) TANIST_TRY(refuse_later_wal(site_.layout.db, captured));
     // The successor may be held or stopped by now, or have a failed disk, and no election follows.
     // The successor must sync and apply the whole log before the release, so a new record tests it.
     if (!is_fenced() && !site_.host.epoch_guard().votes())

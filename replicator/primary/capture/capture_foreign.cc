@@ -21,17 +21,12 @@ bool Capturer::has_former_index() const {
 
 // While the WAL file is unchanged, this costs one look at its modification time.
 Status Capturer::State::poll_foreign_commits(Instant now) {
-    if (now < foreign_poll_not_before || !caught_up) return say_foreign();
+    if (now < foreign_poll_not_before) return say_foreign();
     foreign_poll_not_before = now + kForeignPollEvery;
     // One poll may come before the engine has followed a database that was made anew.
-    const uint64_t named = inode_at(handle.path() + "-shm");
-    if (std::exchange(saw_other_index, named != kNoInode && named != index_inode) &&
-        saw_other_index) {
-        foreign =
-            "the -shm was removed under a program, so later programs are not replicated; "
-            "end all programs that have the database open";
-        return say_foreign();
-    }
+    const Status shared = refuse_later_wal(handle.path(), {.wal = wal_inode, .index = index_inode});
+    if (std::exchange(saw_later_wal, !shared) && !shared) foreign = shared.error().message;
+    if (!shared || !caught_up) return say_foreign();
     // A commit that is just being written is not in the wal-index either. So the wal-index must
     // have been unchanged for a while.
     if (std::exchange(foreign_polled_at, raw_header()) != raw_header()) {

@@ -207,7 +207,7 @@ struct Capturer::State {
     uint64_t wal_inode = 0;
     uint64_t wal_birth = 0;  // see ControlPrimaryFile
     uint64_t db_inode = 0;
-    bool saw_other_index = false;  // the name of the -shm meant another file at the last poll
+    bool saw_later_wal = false;  // the name of -wal or -shm meant another file at the last poll
 
     CapturePoint known;
     CapturedPoint announced;
