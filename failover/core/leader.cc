@@ -46,6 +46,8 @@ void Leader::begin(const Token& token) {
     policy_.paused = stored_.paused;
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
     change_ = Change::none;
+    announces_ = false;
+    may_have_rival_ = stored_.id.announces_list() && stored_.id.epoch > config_.id.epoch;
     // If only the authority voted, the replica has been missed for more than a promise already.
     const bool alone = token.grants.size() == 2 && token.has_authority();
     blocked_since_ = alone ? now_ + -timing_.degrade_after : now_;
@@ -216,7 +218,9 @@ void Leader::set_gate() {
     Gate gate{GateState::closed, epoch(), Instant{0}};
     const Instant until{lease_until_.ns - timing_.guard.count()};
     if (now_ < until) without_lease_since_ = now_;
-    if (phase_ == LeaderPhase::draining) {
+    const bool awaits_list =
+        phase_ == LeaderPhase::open && may_have_rival_ && !mutant(Mutation::rival_opens);
+    if (phase_ == LeaderPhase::draining || awaits_list) {
         gate.state = GateState::waiting;
     } else if (phase_ == LeaderPhase::open) {
         gate.state = now_ < until                                 ? GateState::open

@@ -7,6 +7,7 @@
 //   open, draining --log cannot be written, application gone--> releasing
 //   any --promised > epoch, anywhere--> none (StepDown)
 // While withholds_release() is true, the disk changes no phase.
+// If may_have_rival() is true, the gate opens in no phase. The next list of voters ends that term.
 //
 // Lease: each voter counts with the sending time of the newest renewal that it answered. The lease
 // ends timing.lease after the majority-th newest of these times. Commits need acknowledgements,
@@ -60,6 +61,10 @@ class Leader : NodePart {
     void on_drained();
     void on_app_gone();
     Status set_paused(bool paused);
+    void announce_list(Epoch in);  // see event::AnnounceList
+
+    bool has_announced() const;
+    bool may_have_rival() const { return active() && may_have_rival_; }
 
     // Whether this leader steps down if `voter` claims, without proof, to have promised a higher
     // epoch.
@@ -135,6 +140,9 @@ class Leader : NodePart {
     std::vector<NodeKey> storing_at_;  // voters that have stored next_
     Lsn proof_;  // proving: LSN of the record that proves it; zero: not yet appended
     Instant resend_{0};
+    // The list of voters: see NodeView.
+    bool announces_ = false;
+    bool may_have_rival_ = false;
     // Hand-over.
     NodeKey target_;
     Instant drain_until_{0};

@@ -9,7 +9,7 @@
 namespace tanist::failover {
 
 Status Leader::switch_over_to(const NodeKey& target) {
-    if (phase_ != LeaderPhase::open) {
+    if (phase_ != LeaderPhase::open || may_have_rival_) {
         return refused("only an open primary can hand over");
     }
     const Member* member = config_.find(target);

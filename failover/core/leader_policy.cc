@@ -17,6 +17,9 @@ namespace tanist::failover {
 
 void Leader::begin_storing(Policy next, Change change) {
     next.id = {epoch(), ++policy_step_};
+    // A voter keeps only its newest policy, so that one must repeat an announcement.
+    if (announces_ || (may_have_rival_ && !mutant(Mutation::rival_forgotten)))
+        next.id.step |= kAnnouncesList;
     next_ = next;
     change_ = change;
     storing_at_.clear();
@@ -74,6 +77,7 @@ void Leader::maintain_change() {
     }
     switch (change_) {
         case Change::none:
+            if (announces_ && !has_announced()) return begin_storing(policy_, Change::storing);
             if (phase_ != LeaderPhase::open) return;
             maintain_strength();
             return send_policy();
@@ -103,6 +107,15 @@ void Leader::maintain_strength() {
     // This epoch's barrier was committed under the configured one, which proves it.
     const bool differs = config_.on_unavailable == OnUnavailable::degrade || stored_.k != policy_.k;
     if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing);
+}
+
+void Leader::announce_list(Epoch in) {
+    if (in == epoch() && !mutant(Mutation::list_unannounced)) announces_ = true;
+}
+
+bool Leader::has_announced() const {
+    if (mutant(Mutation::list_unannounced)) return true;
+    return active() && stored_.id.epoch == epoch() && stored_.id.announces_list();
 }
 
 Status Leader::set_paused(bool paused) {

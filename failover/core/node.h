@@ -59,6 +59,10 @@ using AuthorityAnswered = AuthorityAnswer;
 struct Drained {};
 struct AppGone {};    // the application or its engine is gone for good, the machine lives
 struct CleanStop {};  // the process ends
+// The leader of `epoch` wants to make a list of voters. Requires: may_change_list() in that epoch.
+struct AnnounceList {
+    Epoch epoch;
+};
 // Orders of an operator. If an order cannot begin, a Report says why.
 struct SwitchOver {
     NodeKey to;
@@ -73,11 +77,12 @@ struct Recover {
     OperatorWord word;
 };
 }  // namespace event
-using Event = std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
-                           event::LogMoved, event::Progress, event::Acknowledged,
-                           event::BarrierAppended, event::MayStand, event::Greeted, event::Drained,
-                           event::AppGone, event::CleanStop, event::SwitchOver, event::Promote,
-                           event::Pause, event::Recover, event::AuthorityAnswered>;
+using Event =
+    std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
+                 event::LogMoved, event::Progress, event::Acknowledged, event::BarrierAppended,
+                 event::MayStand, event::Greeted, event::Drained, event::AppGone, event::CleanStop,
+                 event::SwitchOver, event::Promote, event::Pause, event::Recover,
+                 event::AuthorityAnswered, event::AnnounceList>;
 
 enum class NodeRole : uint8_t { replica, candidate, primary, witness, stopped };
 const char* to_string(NodeRole role);
@@ -97,6 +102,8 @@ struct NodeView {
     Instant withholds_until{0};
     Nanos order_patience{0};  // how long an event::Promote would be tried
     bool withholds_release = false;
+    bool has_announced = false;   // a majority has stored that this leader may make a list
+    bool may_have_rival = false;  // a list was announced after this leader's, and before its term
     bool suspect = false;
     bool lost_hard_state = false;
     std::map<NodeKey, RefuseReason> refusals;

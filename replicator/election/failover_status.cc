@@ -229,6 +229,8 @@ std::string failover_status(const FailoverFacts& facts) {
     if (view.leader == failover::LeaderPhase::starting) {
         note = "elected, and opens when " + std::to_string(view.policy.k) +
                " replicas have confirmed its first record";
+    } else if (view.may_have_rival) {
+        note = "elected, and lists the voters again, because a change of them was interrupted";
     }
     Json refusals = Json::array();
     for (const auto& [node, reason] : view.refusals) {

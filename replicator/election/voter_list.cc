@@ -114,13 +114,6 @@ failover::Config with_voter(failover::Config config, const NodeKey& replaced,
     return config;
 }
 
-failover::Config step_towards(const failover::Config& wanted, const failover::Config& now,
-                              Epoch epoch, failover::ConfigId own) {
-    failover::Config next = now.id == own ? wanted : now;
-    next.id = {epoch, now.id.version + 1};
-    return next;
-}
-
 std::optional<failover::Config> with_k_again(const failover::Config& now, const AckRule& ack) {
     const uint32_t most = failover::k_max(now);
     const bool was_forced = failover::parts_of(now.id.epoch).generation > 0;

@@ -36,14 +36,6 @@ failover::Member voter_of(const Member& member, const MemberList& list);
 failover::Config with_voter(failover::Config config, const NodeKey& replaced,
                             const failover::Member& voter);
 
-// Returns the next list on the way from `now` to `wanted`, made by the leader of `epoch`. `own` is
-// the id of the list that this leader made last. If another leader made `now`, the same voters are
-// first listed again under this epoch. Otherwise two leaders could each change the same list, and
-// majorities of the two results might share no voter. A majority that has a list of this epoch
-// elects no candidate with a list of an earlier epoch (rule G3).
-failover::Config step_towards(const failover::Config& wanted, const failover::Config& now,
-                              Epoch epoch, failover::ConfigId own);
-
 // A forced promotion lowers k, the number of confirmations per commit, to what its voters can give.
 // Returns `now` with k raised again to the leader's setting `ack`, as far as its data members can
 // confirm. If `ack` is a majority, k follows the number of members. Nothing: k stays.

@@ -64,6 +64,8 @@ class Elections {
     void adopt(const MemberList& received);
     // Another node has led. It may have made a list that this node lacks: see step_towards().
     void forget_own_list() { own_ = {}; }
+    // If this leader's list may have a rival, lists the same voters again. True: a new host runs.
+    bool outrank_rival();
     // Makes a list of epoch `forced` with this node and the `answering` members only.
     Status force_voters(Epoch forced, const std::vector<Member>& answering);
     // Notes on this node that a member has another address. No quorum is needed: a voter counts by
@@ -116,13 +118,17 @@ class Elections {
     void enter_answers();
     Status check_answer(const Member& member) const;
     Status found();
-    Result<std::optional<failover::Config>> next_voters(const failover::Config& now);
+    Status announce_list(Epoch epoch);
+    Result<std::optional<failover::Config>> next_voters(const failover::NodeView& view,
+                                                        const failover::Config& now);
     bool will_elect(const failover::Config& now, const failover::Config& next) const;
     bool lacks_replicas(const failover::Config& list) const;
     bool all_follow(const failover::Config& list, Lsn end) const;
     bool all_hold_the_log(const failover::Config& list, std::optional<Lsn> end = {}) const;
-    Status check_change(const failover::Config& now, const failover::Config& wanted) const;
-    Status change_voters(const failover::Config& now, const failover::Config& wanted);
+    Status check_change(const failover::NodeView& view, const failover::Config& now,
+                        const failover::Config& wanted) const;
+    Status change_voters(const failover::NodeView& view, const failover::Config& now,
+                         const failover::Config& wanted);
 
     const Site& site_;
     RunningRole& role_;

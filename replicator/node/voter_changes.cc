@@ -1,8 +1,8 @@
 // Only one voter changes at a time: majorities of two lists that differ by one voter share a voter,
-// which votes once per epoch. If another leader made the current list, it is first made anew
-// without a change; see step_towards() in voter_list.h. A removal, and a higher k, wait until k
-// replicas and all other present members hold the whole log. So no commit depends on the removed
-// voter, or on too few copies.
+// which votes once per epoch. failover/core/list_change.h keeps the changes of several leaders
+// apart. A removal, and a higher k, wait until k replicas and all other present members hold the
+// whole log. So no commit depends on the removed voter, or on too few copies.
+#include "failover/core/list_change.h"
 #include "replicator/config/host_name.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/role/own_voters.h"
@@ -123,11 +123,12 @@ void Elections::found_voters_when_due() {
 // -- changes
 
 // Returns the voters with the first difference to the members applied. Nothing: no difference.
-Result<std::optional<failover::Config>> Elections::next_voters(const failover::Config& now) {
+Result<std::optional<failover::Config>> Elections::next_voters(const failover::NodeView& view,
+                                                               const failover::Config& now) {
     std::vector<Member> missing = other_members();
     auto rotated = rotated_voters(list_, now, role_.engine()->members_kept());
     if (rotated && *rotated) {
-        const Status possible = check_change(now, **rotated);
+        const Status possible = check_change(view, now, **rotated);
         if (possible) return rotated;
         rotated = possible.error();
     }
@@ -212,24 +213,40 @@ bool Elections::all_hold_the_log(const failover::Config& list, std::optional<Lsn
     return false;
 }
 
-void Elections::change_voters_when_due() {
-    if (!host_ || !role_.engine() || !changes_.allows(boot_now())) return;
-    // Only a lease proves that a majority has stored the present list: a voter grants its vote
-    // before that. Without this proof, the list before and the next one could both elect.
+// After an error the announcement goes on, so a slow disk only delays the change.
+Status Elections::announce_list(Epoch epoch) {
+    host_->post(failover::event::AnnounceList{epoch});
+    const Instant give_up = boot_now() + kHoldPatience;
+    for (; boot_now() < give_up; pause_for(kVoterChangePoll)) {
+        const failover::NodeView view = host_->view();
+        if (view.gate.epoch != epoch || view.role != failover::NodeRole::primary) break;
+        if (view.has_announced) return ok_status();
+    }
+    return Error{Errc::busy, "too few voters have stored that a change begins"};
+}
+
+// This leader takes no writes. So neither a pause nor a silent voter is a reason to keep its term.
+bool Elections::outrank_rival() {
+    if (!host_ || !role_.engine()) return false;
     const failover::NodeView view = host_->view();
-    if (!view.token || view.lease_until <= boot_now()) return;
-    const failover::LeaderPhase phase = view.leader;
-    if (phase != failover::LeaderPhase::open && phase != failover::LeaderPhase::starting) return;
+    const failover::Config& now = voters_.config;
+    if (!view.may_have_rival || !may_change_list(view, now, false, boot_now())) return false;
+    const failover::Config next = step_towards(now, view, now, own_);
+    Status listed = announce_list(next.id.epoch);
+    if (listed) listed = adopt(next, self_);
+    if (listed) own_ = next.id;
+    publish_outcome("the voters are not changed yet", listed);
+    return listed.ok();
+}
+
+void Elections::change_voters_when_due() {
+    if (outrank_rival() || !host_ || !role_.engine() || !changes_.allows(boot_now())) return;
+    const failover::NodeView view = host_->view();
     const failover::Config now = voters_.config;
-    auto next = next_voters(now);
-    const size_t voters = (next && *next ? **next : now).members.size();
-    // A leader that has lost its replicas opens only with a new one. After a degrade it must open
-    // first: only then a majority of the present list knows of that degrade.
-    const bool was_degraded =
-        degrades(now) && failover::newest_policy(*view.token, now).k < now.sync_k;
-    if (phase == failover::LeaderPhase::starting &&
-        (was_degraded || voters <= now.members.size() || !lacks_replicas(now)))
-        return;
+    if (!may_change_list(view, now, true, boot_now())) return;
+    auto next = next_voters(view, now);
+    const bool adds = next && *next && (*next)->members.size() > now.members.size();
+    if (!may_change_list(view, now, adds && lacks_replicas(now), boot_now())) return;
     if (!next || !*next) {
         auto other =
             authority_.next(now, site_.settings.failover.authority, all_follow(now, Lsn(0)));
@@ -242,7 +259,7 @@ void Elections::change_voters_when_due() {
         // The new list needs an election, and an operator wants none.
         changed = Error{Errc::busy, "elections are paused (tanist resume)"};
     } else if (*next) {
-        changed = change_voters(now, **next);
+        changed = change_voters(view, now, **next);
     }
     publish_outcome("the voters are not changed yet", changed);
 }
@@ -273,9 +290,10 @@ bool Elections::will_elect(const failover::Config& now, const failover::Config& 
 }
 
 // An error: the next step towards `wanted` would leave the group without a primary that writes.
-Status Elections::check_change(const failover::Config& now, const failover::Config& wanted) const {
+Status Elections::check_change(const failover::NodeView& view, const failover::Config& now,
+                               const failover::Config& wanted) const {
     TANIST_TRY(failover::check(wanted));
-    if (!will_elect(now, step_towards(wanted, now, role_.file().epoch, own_))) {
+    if (!will_elect(now, step_towards(wanted, view, now, own_))) {
         return Error{Errc::busy,
                      "too few voters answer for an election; start the others, or stop all daemons "
                      "and run `tanist members forget-voters` on each node"};
@@ -293,9 +311,10 @@ Status Elections::check_change(const failover::Config& now, const failover::Conf
     return Error{Errc::busy, "too few replicas follow to confirm an election; start or add one"};
 }
 
-Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
-    TANIST_TRY(check_change(now, wanted));
-    const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
+Status Elections::change_voters(const failover::NodeView& view, const failover::Config& now,
+                                const failover::Config& wanted) {
+    TANIST_TRY(check_change(view, now, wanted));
+    const failover::Config next = step_towards(wanted, view, now, own_);
     const std::vector<NodeKey> present = host_->present_voters(Instant());
     failover::Config staying = next;
     for (const NodeKey& voter : next.voters()) {
@@ -303,7 +322,7 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
             staying = with_voter(staying, voter, {});
     }
     const bool removes = next.members.size() < now.members.size();
-    const bool needs_copies = removes || next.sync_k > now.sync_k;
+    const bool needs_copies = failover::needs_copies(now, next);
     const Error too_early{Errc::busy,
                           removes ? "a removal waits until enough replicas hold the whole log"
                                   : "commits wait for more replicas again as soon as all "
@@ -312,6 +331,7 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
     // A replica that hangs or lags must not make the writers wait at each attempt.
     if (needs_copies && !all_hold_the_log(staying, role_.engine()->log_end().position.lsn))
         return too_early;
+    TANIST_TRY(announce_list(next.id.epoch));
     const auto change = [&]() -> Status {
         const Result<WriteHold> hold = site_.hold_writers(kHoldPatience);
         // A held-back commit may keep WRITE until the new voter confirms it. The election ends it.

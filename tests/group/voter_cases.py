@@ -172,3 +172,34 @@ def a_leader_lists_its_own_voters_again_after_the_term_of_another(lab):
     lab.must('switchover', second, '--to', lab.endpoint(first)), lab.start('d'), lab.add(first, 'd')
     eventually(lambda: voters(lab, first) == 4)
     assert '.2, 3 voters' in open(first + '.log').read()
+
+
+def die_with_a_list_without_d(lab):
+    """No other node has that list. b was away, so it knows of no removal."""
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        a, b, c, d = elect(lab, 'abcdw', 'durable:1').replace('w', '')
+    lab.streams(a, 3), lab.kill(b), lab.must('pause', a), remove(lab, a, d)
+    eventually(lambda: 'not changed yet' in str(lab.must('status', a)))
+    os.symlink(a + '/.group-tanist/members', 'stop'), beside(lab.tanist, 'resume', a)
+    is_paused = lambda node: lab.must('status', node)['failover']['policy']['paused']
+    eventually(lambda: os.path.exists('stop.seen') and not is_paused(c) and not is_paused(d))
+    lab.kill(a, c, d), os.remove('stop')
+    return a, b, c, d
+
+
+@case
+def an_interrupted_removal_elects_nobody_who_lacks_a_later_commit(lab):
+    a, b, c, d = die_with_a_list_without_d(lab)
+    lab.start(b), lab.start(c, '--nofailover=true'), lab.start(d, '--nofailover=true'), lab.leader(), lab.kill(c)
+    assert not commit_in(lab, b, '1min')
+    lab.kill(b, d), lab.start(a), lab.start(c)
+    eventually(lambda: voters(lab, a) == 5 or 'primary of epoch' in open(c + '.log').read())
+    lab.start(b), lab.start(d), shows(lab.leader() + '/x.db', 1)
+
+
+@case
+def an_interrupted_removal_costs_the_operator_no_second_promotion(lab):
+    _, b, c, d = die_with_a_list_without_d(lab)
+    [lab.start(node, '--nofailover=true') for node in (b, c, d)]
+    eventually(lambda: 'no primary is known' in lab.problems(d)), lab.must('promote', b, '--yes')
+    assert not commit_in(lab, b, '1min') and '.2, 5 voters' in open(b + '.log').read()

@@ -6,6 +6,7 @@
 //   sim --mutation ack_late       until the planted fault is noticed; exit 0 then, 1 otherwise
 //   sim --keep-going              name every failing seed instead of stopping at the first
 //   sim --authority               skip the seeds that have no authority
+//   sim --turns                   leaders change the voters in turns: see turns.h
 //   sim --twice                   every seed two times: the runs must be the same
 //
 // Exit codes: 0 all as expected, 1 a breach (or, with --mutation, none), 2 usage.
@@ -17,7 +18,7 @@
 #include <string>
 
 #include "failover/core/values/mutation.h"
-#include "tests/sim/world.h"
+#include "tests/sim/turns.h"
 
 namespace tanist::sim {
 namespace {
@@ -48,6 +49,10 @@ const std::map<std::string, Mutation>& mutations() {
         {"series_no_wait", Mutation::series_no_wait},
         {"series_gap", Mutation::series_gap},
         {"write_unconfirmed", Mutation::write_unconfirmed},
+        {"list_unannounced", Mutation::list_unannounced},
+        {"rival_opens", Mutation::rival_opens},
+        {"rival_changes", Mutation::rival_changes},
+        {"rival_forgotten", Mutation::rival_forgotten},
         {"vm_pause", Mutation::none}};  // of the world, not of the code
     return kAll;
 }
@@ -62,6 +67,7 @@ struct Options {
     bool quiet = false;
     bool keep_going = false;
     size_t trace = 200;
+    Outcome (*run)(const RunOptions&) = run_world;
 };
 
 struct Totals {
@@ -129,10 +135,11 @@ RunOptions run_options(const Options& options, uint64_t seed) {
 void show_failure(const Options& options, uint64_t seed, const Outcome& first) {
     RunOptions again = run_options(options, seed);
     again.trace_kept = options.trace;
-    const Outcome outcome = run_world(again);
+    const Outcome outcome = options.run(again);
     for (const std::string& line : outcome.last) std::printf("%s\n", line.c_str());
     std::printf("seed %llu: %s\n  %s\n", static_cast<unsigned long long>(seed),
-                first.breach->c_str(), describe(draw_swarm(seed)).c_str());
+                first.breach->c_str(),
+                options.run == run_world ? describe(draw_swarm(seed)).c_str() : "");
     if (outcome.trace_hash != first.trace_hash) std::printf("AND THE REPLAY DIFFERS\n");
 }
 
@@ -156,7 +163,6 @@ void show_totals(const Totals& totals, double wall) {
 int run_mutation(const Options& options) {
     const double begin = wall_seconds();
     const double limit = options.seconds > 0 ? options.seconds : 60;
-    failover::plant(mutations().at(options.mutation));
     for (uint64_t seed = options.seed;; ++seed) {
         const double spent = wall_seconds() - begin;
         if (spent > limit) {
@@ -165,7 +171,7 @@ int run_mutation(const Options& options) {
             return 1;
         }
         if (options.authority && !draw_swarm(seed).config.authority()) continue;
-        const Outcome outcome = run_world(run_options(options, seed));
+        const Outcome outcome = options.run(run_options(options, seed));
         if (!outcome.breach) continue;
         std::printf("%s: noticed after %.2f s, by seed %llu: %s\n", options.mutation.c_str(),
                     wall_seconds() - begin, static_cast<unsigned long long>(seed),
@@ -183,7 +189,7 @@ int run_seeds(const Options& options) {
         const double spent = wall_seconds() - begin;
         if (options.seconds > 0 ? spent > options.seconds : totals.seeds == options.seeds) break;
         if (options.authority && !draw_swarm(seed).config.authority()) continue;
-        const Outcome outcome = run_world(run_options(options, seed));
+        const Outcome outcome = options.run(run_options(options, seed));
         if (outcome.breach) {
             ++failed;
             if (!options.keep_going) {
@@ -194,7 +200,7 @@ int run_seeds(const Options& options) {
                         outcome.breach->c_str());
         }
         if (options.twice &&
-            run_world(run_options(options, seed)).trace_hash != outcome.trace_hash) {
+            options.run(run_options(options, seed)).trace_hash != outcome.trace_hash) {
             std::printf("seed %llu: two runs differ\n", static_cast<unsigned long long>(seed));
             return 1;
         }
@@ -212,7 +218,8 @@ bool parse(int argc, char** argv, Options& options) {
     for (int i = 1; i < argc; ++i) {
         const std::string name = argv[i];
         if (name == "--twice" || name == "--quiet" || name == "--keep-going" ||
-            name == "--authority") {
+            name == "--authority" || name == "--turns") {
+            if (name == "--turns") options.run = run_turns;
             options.authority = options.authority || name == "--authority";
             options.twice = options.twice || name == "--twice";
             options.quiet = options.quiet || name == "--quiet";
@@ -248,10 +255,12 @@ int main(int argc, char** argv) {
         std::fprintf(stderr,
                      "usage: sim [--seed N] [--seeds N] [--seconds S] [--twice] [--quiet] "
                      "[--keep-going] [--trace N]\n"
-                     "           [--authority] [--mutation NAME]\n");
+                     "           [--authority] [--turns] [--mutation NAME]\n");
         for (const auto& [name, mutation] : mutations())
             std::fprintf(stderr, "  %s\n", name.c_str());
         return 2;
     }
-    return options.mutation.empty() ? run_seeds(options) : run_mutation(options);
+    if (!options.mutation.empty()) tanist::failover::plant(mutations().at(options.mutation));
+    return options.mutation.empty() || options.keep_going ? run_seeds(options)
+                                                          : run_mutation(options);
 }

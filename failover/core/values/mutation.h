@@ -32,6 +32,10 @@ enum class Mutation : uint8_t {
     series_no_wait,        // a node takes the authority's vote without waiting a promise
     series_gap,            // a series of writes goes on after a gap
     write_unconfirmed,     // a write to the authority counts before the next one succeeded
+    list_unannounced,      // a leader makes a list of voters without an announcement
+    rival_opens,           // a leader takes writes under a list that may have a rival
+    rival_changes,         // it changes the voters of such a list
+    rival_forgotten,       // its policy replaces the announcement of that rival
 };
 
 #ifdef TANIST_MUTATIONS

@@ -5,6 +5,7 @@
 
 #include <sys/resource.h>
 #include <csignal>
+#include "failover/core/list_change.h"
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/election/promise_file.h"
 #include "tests/support/temp_dir.h"
@@ -189,13 +190,15 @@ TEST_CASE("voter list: a holder makes the list of another one anew before it cha
     const Config now = four();
     Config wanted = with_voter(now, key(4), {key(5)});
     const failover::ConfigId own = now.id;
-    const Config mine = step_towards(wanted, now, Epoch(7), own);
+    failover::NodeView view;
+    view.token.emplace().terms.epoch = Epoch(7);
+    const Config mine = step_towards(wanted, view, now, own);
     CHECK(mine.members == wanted.members);
     CHECK(mine.id == failover::ConfigId{Epoch(7), own.version + 1});
-    const Config others = step_towards(wanted, now, Epoch(7), {Epoch(3), 9});
+    const Config others = step_towards(wanted, view, now, {Epoch(3), 9});
     CHECK(others.members == now.members);
     CHECK(others.id == mine.id);
-    CHECK(step_towards(wanted, others, Epoch(8), others.id).members == wanted.members);
+    CHECK(step_towards(wanted, view, others, others.id).members == wanted.members);
 }
 
 // Why: over every group of up to six voters, and every pair of changes that two leaders make of it.
