@@ -168,10 +168,11 @@ def a_node_whose_lease_ended_during_its_promotion_runs_no_on_promote(lab):
     elect(lab, 'abw', 'durable:1'), lab.stop('b')
     with lab.failing_disk(SYNCS_HANG='slow'):
         lab.start('b', '--on-promote', f'touch {lab.folder}/promoted')
-    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--dry-run'))
-    is_open = lambda: lab.must('status', 'b')['failover']['gate'] == 'open'
-    with slow_sync('audit.log', lambda: beside(lab.tanist, 'switchover', 'a')):
-        eventually(is_open), lab.kill('a', 'w'), eventually(lambda: not is_open())
+    failover = lambda: lab.must('status', 'b')['failover']
+    lab.streams('a'), lab.kill('a'), eventually(lambda: failover()['lease_seconds'])  # the gate waits for a
+    is_open = lambda: failover()['gate'] == 'open'
+    with slow_sync('audit.log', lambda: beside(await_orders, lab, 'b')):
+        lab.start('a'), eventually(is_open), lab.kill('a', 'w'), eventually(lambda: not is_open())
     logs('b', 'elected: this node'), lab.stop('b')
     assert not os.path.exists('promoted')
 
