@@ -104,6 +104,20 @@ void Leader::on_need_token(const NodeKey& from) {
     if (active() && token_) send(from, Announce{*token_});
 }
 
+void Leader::on_end_ask(const NodeKey& from, const EndAsk& ask) {
+    if (!active() || ask.epoch != epoch()) return;
+    peers_[from].suspect_until = now_ + 3 * kVoterAsksEvery;
+    send(from, EndAnswer{ask.epoch, ask.nonce, log_.end.position.lsn});
+}
+
+std::vector<NodeKey> Leader::suspects() const {
+    std::vector<NodeKey> nodes;
+    for (const auto& [node, peer] : peers_) {
+        if (now_ < peer.suspect_until) nodes.push_back(node);
+    }
+    return nodes;
+}
+
 // ---- lease
 
 void Leader::renew() {

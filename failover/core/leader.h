@@ -50,6 +50,7 @@ class Leader : NodePart {
     void on_acknowledged(const Acknowledgement& ack);
     void on_policy_stored(const NodeKey& from, const PolicyStored& stored);
     void on_need_token(const NodeKey& from);
+    void on_end_ask(const NodeKey& from, const EndAsk& ask);
     void on_log_moved();
     void on_released() { phase_ = LeaderPhase::none; }  // its own release is durable
     void on_tick();
@@ -84,6 +85,7 @@ class Leader : NodePart {
     // heartbeats.
     std::vector<NodeKey> reachable() const;
     std::vector<NodeKey> renewing(Instant at) const;  // the voters that support the lease
+    std::vector<NodeKey> suspects() const;            // the voters that keep sending EndAsk
     Instant deadline() const;
     void check_invariants() const;
 
@@ -94,6 +96,7 @@ class Leader : NodePart {
         Lsn durable, applied;  // as acknowledged in this epoch
         bool has_acked = false;
         Instant heard{0};
+        Instant suspect_until{0};
     };
     enum class Change { none, storing_weaker, proving, storing };
 

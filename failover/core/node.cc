@@ -232,10 +232,7 @@ void Node::receive(const NodeKey& from, const Message& message) {
         [&](const Release& m) { on_release(from, m.cert); },
         [&](const PromiseAsk& m) { voter_.on_promise_ask(from, m); },
         [&](const PromiseAnswer& m) { voter_.on_promise_answer(from, m); },
-        [&](const EndAsk& m) {
-            if (leader_.active() && m.epoch == leader_.epoch())
-                send(from, EndAnswer{m.epoch, m.nonce, log_.end.position.lsn});
-        },
+        [&](const EndAsk& m) { leader_.on_end_ask(from, m); },
         [&](const EndAnswer& m) { voter_.on_end_answer(from, m); }};
     const auto take_plausible = [&](const auto& m) {
         if constexpr (requires { m.promised; }) {
@@ -306,6 +303,7 @@ NodeView Node::view() const {
     view.withholds_release = leader_.withholds_release();
     view.has_announced = leader_.has_announced();
     view.may_have_rival = leader_.may_have_rival();
+    view.suspect_voters = leader_.suspects();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;
     if (!leader_.active()) view.refusals = candidate_.refusals();

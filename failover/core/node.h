@@ -104,6 +104,7 @@ struct NodeView {
     bool withholds_release = false;
     bool has_announced = false;   // a majority has stored that this leader may make a list
     bool may_have_rival = false;  // a list was announced after this leader's, and before its term
+    std::vector<NodeKey> suspect_voters;  // as far as this leader knows
     bool suspect = false;
     bool lost_hard_state = false;
     std::map<NodeKey, RefuseReason> refusals;

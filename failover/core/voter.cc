@@ -271,6 +271,9 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     end_turn_of(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
     if (is_witness()) keep_watermark(renew);
+    // The leader must know of the suspicion before it counts on this voter for an election.
+    if (hard_state_.suspect && wanted_end_.epoch != renew.epoch)
+        send(from, EndAsk{renew.epoch, ask_nonce_});
     reply(promised_serial_, from, RenewAck{renew.epoch, renew.sent, hard_state_.promised});
 }
 

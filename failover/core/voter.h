@@ -23,6 +23,9 @@
 
 namespace tanist::failover {
 
+// How often a voter with a lost hard state or a suspect log asks others.
+constexpr Nanos kVoterAsksEvery = std::chrono::milliseconds(500);
+
 struct Promise {
     NodeKey leader;
     Epoch epoch;

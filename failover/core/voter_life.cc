@@ -7,12 +7,6 @@
 #include "failover/core/voter.h"
 
 namespace tanist::failover {
-namespace {
-
-// How often a voter with a lost hard state or a suspect log asks others.
-constexpr Nanos kAskEvery = std::chrono::milliseconds(500);
-
-}  // namespace
 
 Voter::Voter(NodeContext& context, VoterStart start, uint64_t seed)
     : NodePart(context),
@@ -76,7 +70,7 @@ void Voter::on_tick() {
     if (now_ >= persist_at_) persist();
     if (hard_state_.suspect && !hard_state_.lost) return ask_for_end();
     if (!hard_state_.lost || now_ < ask_again_) return;
-    ask_again_ = now_ + kAskEvery;
+    ask_again_ = now_ + kVoterAsksEvery;
     send_to_others(PromiseAsk{ask_nonce_});
 }
 
@@ -149,7 +143,7 @@ Status Voter::take_word(const OperatorWord& word) {
 void Voter::ask_for_end() {
     clear_suspect();
     if (!hard_state_.suspect || now_ < ask_again_) return;
-    ask_again_ = now_ + kAskEvery;
+    ask_again_ = now_ + kVoterAsksEvery;
     if (token_ && token_->epoch() == hard_state_.promised && token_->leader() != self())
         send(token_->leader(), EndAsk{token_->epoch(), ask_nonce_});
 }

@@ -272,6 +272,7 @@ bool Elections::will_elect(const failover::Config& now, const failover::Config& 
     if (!next.votes(self_)) judged.sync_k = std::min(next.sync_k, host_->view().policy.k);
     const auto can_elect = [&](Instant since) {
         std::vector<NodeKey> present = host_->present_voters(since);
+        std::vector<NodeKey> suspects = host_->view().suspect_voters;
         for (const NodeKey& voter : next.voters()) {
             if (now.votes(voter)) continue;
             const Member* member = list_.node_of(voter);
@@ -279,8 +280,10 @@ bool Elections::will_elect(const failover::Config& now, const failover::Config& 
             // A new voter has just answered.
             if (!rotates || std::ranges::count(present, member->old_key) != 0)
                 present.push_back(voter);
+            if (rotates && std::ranges::count(suspects, member->old_key) != 0)
+                suspects.push_back(voter);
         }
-        return failover::can_elect(judged, present);
+        return failover::can_elect(judged, present, suspects);
     };
     // After half a lease both sets are the same.
     for (const Instant began = boot_now(); can_elect(Instant()); pause_for(kVoterChangePoll)) {
@@ -294,6 +297,11 @@ Status Elections::check_change(const failover::NodeView& view, const failover::C
                                const failover::Config& wanted) const {
     TANIST_TRY(failover::check(wanted));
     if (!will_elect(now, step_towards(wanted, view, now, own_))) {
+        if (!host_->view().suspect_voters.empty()) {
+            return Error{Errc::busy,
+                         "too few voters could elect while one has lost records; let it catch up, "
+                         "or start the others"};
+        }
         return Error{Errc::busy,
                      "too few voters answer for an election; start the others, or stop all daemons "
                      "and run `tanist members forget-voters` on each node"};

@@ -69,7 +69,12 @@ Status check_restart_is_elected(const Layout& layout, const MemberList& rest, co
             return voter != self && !failover::is_authority(voter) &&
                    std::ranges::count(present, to_string(voter), &PolledStatus::key) == 0;
         });
-        return failover::can_elect(*config, voters);
+        std::vector<NodeKey> suspects = voters;
+        std::erase_if(suspects, [&](const NodeKey& voter) {
+            const auto said = std::ranges::find(present, to_string(voter), &PolledStatus::key);
+            return said == present.end() || !said->suspect;
+        });
+        return failover::can_elect(*config, voters, suspects);
     };
     if (!can_elect(answers) || can_elect(std::span(answers).first(answers.size() - 1)))
         return ok_status();

@@ -203,3 +203,26 @@ def an_interrupted_removal_costs_the_operator_no_second_promotion(lab):
     [lab.start(node, '--nofailover=true') for node in (b, c, d)]
     eventually(lambda: 'no primary is known' in lab.problems(d)), lab.must('promote', b, '--yes')
     assert not commit_in(lab, b, '1min') and '.2, 5 voters' in open(b + '.log').read()
+
+
+def restore_and_hold(lab, node):
+    """The node is suspect until its hold ends."""
+    lab.must('hold', node), lab.stop(node), commit_in(lab, lab.leader(), '1min')
+    subprocess.run(f'cp -a {node} saved && rm -r {node} && mv saved {node}', shell=True, check=True), lab.start(node)
+    eventually(lambda: (lab.must('status', node)['failover'] or {}).get('suspect'))
+
+
+@case
+def a_change_of_voters_waits_for_a_restored_voter_that_its_election_needs(lab):
+    a, _, c, d = elect(lab, 'abcd', 'durable:1')
+    lab.streams(a, 3), restore_and_hold(lab, d), lab.kill(c), lab.start('e'), lab.add(a, 'e')
+    eventually(lambda: 'has lost records' in str(lab.must('status', a)))
+    assert not commit_in(lab, a, '1min')
+    lab.must('hold', d, '--release'), eventually(lambda: voters(lab, lab.leader()) == 5)
+
+
+@case
+def a_stopped_primary_counts_on_no_restored_voter_when_it_removes_another(lab):
+    a, _, c, d = elect(lab, 'abcd', 'durable:1')
+    lab.streams(a, 3), restore_and_hold(lab, d), lab.must('pause', a), lab.stop(a)
+    assert 'too few voters' in str(lab.tanist('members', 'remove', a, lab.endpoint(c)))

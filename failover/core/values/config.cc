@@ -136,9 +136,11 @@ bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k) {
     return count > 0 && missing <= k;
 }
 
-bool can_elect(const Config& config, NodeSet nodes) {
+bool can_elect(const Config& config, NodeSet nodes, NodeSet suspects) {
+    std::vector<NodeKey> whole(nodes.begin(), nodes.end());
+    for (const NodeKey& suspect : suspects) std::erase(whole, suspect);
     return is_majority(config, nodes) &&
-           (config.lag_max_on_failover > 0 || meets_every_ack_set(config, nodes, config.sync_k));
+           (config.lag_max_on_failover > 0 || meets_every_ack_set(config, whole, config.sync_k));
 }
 
 Nanos idle_read_interval(const Config& config) {

@@ -106,7 +106,8 @@ bool is_majority(const Config& config, NodeSet nodes);
 // At least N - k of the N sync members.
 bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k);
 // True if these voters can elect without an operator, under the configured policy.
-bool can_elect(const Config& config, NodeSet nodes);
+// `suspects` count for the majority only (rule G7).
+bool can_elect(const Config& config, NodeSet nodes, NodeSet suspects = {});
 // The largest k with which commits are possible: sync members besides the primary.
 uint8_t k_max(const Config& config);
 // While all is well, each data member reads the authority's record once in this time.
