@@ -112,23 +112,6 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
     return outdates;
 }
 
-// An overwritten file may end before a page, or lack a frame that SQLite counts as written back.
-// Requires: `view` has read `pages`.
-Status add_missing_pages(FileView& view, const PageList& pages, PageList& missing) {
-    Bytes stored(view.page_bytes()), in_file(view.page_bytes());
-    const uint64_t lock_page = kDatabaseLocks.first / view.page_bytes() + 1;  // is never written
-    for (const uint32_t pgno : pages) {
-        const bool is_there = view.was_read_from_wal(pgno)
-                                  ? view.frame_of(pgno) > view.place().backfilled
-                                  : pgno <= view.place().stamp.bytes / view.page_bytes();
-        if (is_there || pgno > view.pages() || pgno == lock_page) continue;
-        TANIST_TRY(view.read_stored(pgno, stored));
-        if (TANIST_TRY(view.read_in_file(pgno, in_file)) < in_file.size() || in_file != stored)
-            missing.push_back(pgno);
-    }
-    return view.check();
-}
-
 // Without this, each try would fill the disk, on which the other databases commit.
 Status check_room(const std::string& work, uint64_t bytes, const std::string& folder) {
     const Result<uint64_t> room = free_bytes(folder);
@@ -305,8 +288,6 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (suspects.size() > bytes_max / packed.page_bytes || (saves && view.bytes() > bytes_max))
         return false;
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
-    TANIST_TRY(add_missing_pages(view, suspects, differing));
-    normalize(differing, packed.pages);
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
     if (saves && !is_equal && !may_save(bytes_max)) return false;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));

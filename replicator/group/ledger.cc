@@ -6,6 +6,7 @@
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
+#include "replicator/sync/page_reader.h"
 
 namespace tanist {
 namespace {
@@ -26,6 +27,17 @@ void for_each_field(Known& known, Visit visit) {
         place.stamp.bytes, place.stamp.modified_ns, place.stamp.changed_ns, place.stamp_counts,
         place.backfilled, place.backfill_attempted, wal.salt.salt1, wal.salt.salt2, wal.max_frame,
         wal.frame_checksum.a, wal.frame_checksum.b);
+}
+
+// `image` is from view.read(). Page 1 gets its stored versions back.
+Result<bool> is_stored_in(FileView& view, uint32_t pgno, MutableBytes image) {
+    if (pgno == 1) TANIST_TRY(view.read_stored(pgno, image));
+    const PageOrigin origin{.pgno = pgno,
+                            .frame = view.was_read_from_wal(pgno) ? view.frame_of(pgno) : 0,
+                            .backfilled = view.place().backfilled,
+                            .file_bytes = view.place().stamp.bytes};
+    return is_page_stored(origin, image,
+                          [&](MutableBytes out) { return view.read_in_file(pgno, out); });
 }
 
 }  // namespace
@@ -79,7 +91,9 @@ Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& p
     for (const uint32_t pgno : pages) {
         TANIST_TRY(view.read(pgno, of_file));
         TANIST_TRY(pack.read(packed, pgno, of_pack));
-        if (pgno > view.pages() || !is_same_page(pgno, of_file, of_pack)) differing.push_back(pgno);
+        if (pgno > view.pages() || !is_same_page(pgno, of_file, of_pack) ||
+            !TANIST_TRY(is_stored_in(view, pgno, of_file)))
+            differing.push_back(pgno);
     }
     TANIST_TRY(view.check());
     return differing;

@@ -21,6 +21,14 @@ bool has_only_grown(const WalIndexHeader& earlier, const WalIndexHeader& later) 
 
 }  // namespace
 
+Result<bool> is_page_stored(const PageOrigin& origin, ByteView image,
+                            const std::function<Result<size_t>(MutableBytes)>& read_in_file) {
+    if (origin.frame > origin.backfilled || origin.pgno == lock_page_of(image.size())) return true;
+    if (origin.frame == 0 && origin.pgno <= origin.file_bytes / image.size()) return true;
+    Bytes in_file(image.size());
+    return TANIST_TRY(read_in_file(in_file)) == image.size() && std::ranges::equal(in_file, image);
+}
+
 Result<PageReader> PageReader::open(SqliteHandle& handle) {
     PageReader reader(handle);
     TANIST_TRY(reader.refresh());
@@ -130,15 +138,14 @@ Status PageReader::read_as_stored(uint32_t first, MutableBytes images) {
 Result<bool> PageReader::is_stored(uint32_t pgno, ByteView image) {
     if (pgno > db_pages_) return false;
     const auto frame = newest_frame_.find(pgno);
-    const bool has_frame = frame != newest_frame_.end();
-    if (has_frame && frame->second > backfilled_) return true;
     const uint64_t end = uint64_t{pgno} * page_bytes_;
     if (end > file_bytes_) file_bytes_ = TANIST_TRY(handle_->db_bytes());
-    if (end > file_bytes_) return false;
-    if (!has_frame) return true;
-    Bytes in_file(page_bytes_);
-    TANIST_TRY(handle_->read_db(end - page_bytes_, in_file));
-    return std::ranges::equal(in_file, image);
+    const PageOrigin origin{.pgno = pgno,
+                            .frame = frame == newest_frame_.end() ? 0 : frame->second,
+                            .backfilled = backfilled_,
+                            .file_bytes = file_bytes_};
+    return is_page_stored(
+        origin, image, [&](MutableBytes out) { return handle_->read_db(end - page_bytes_, out); });
 }
 
 }  // namespace tanist

@@ -13,11 +13,29 @@
 // Memory: 8 bytes per page that has a frame in the WAL, and the caller's buffer.
 #pragma once
 
+#include <functional>
 #include <unordered_map>
 
 #include "replicator/sqlite/sqlite_handle.h"
 
 namespace tanist {
+
+// Whether a database stores a page as `image`, which was read with its stored write version. An
+// overwritten file may end before that page, or lack a frame that SQLite counts as written back.
+// `read_in_file` reads the page without the WAL, and returns the number of bytes that the file has.
+struct PageOrigin {
+    uint32_t pgno = 0;
+    uint32_t frame = 0;  // 0: the image is from the file
+    uint32_t backfilled = 0;
+    uint64_t file_bytes = 0;  // the file may have grown since
+};
+Result<bool> is_page_stored(const PageOrigin& origin, ByteView image,
+                            const std::function<Result<size_t>(MutableBytes)>& read_in_file);
+
+// SQLite's lock-byte page, which never holds data.
+constexpr uint32_t lock_page_of(size_t page_bytes) {
+    return static_cast<uint32_t>(0x40000000u / page_bytes + 1);
+}
 
 class PageReader {
   public:
@@ -33,8 +51,7 @@ class PageReader {
     Status read(uint32_t first, MutableBytes images);
     // The same, but page 1 keeps its stored write version.
     Status read_as_stored(uint32_t first, MutableBytes images);
-    // Whether the database stores the page as the last read() has returned it. An overwritten file
-    // may end before that page, or lack a frame that SQLite counts as written back.
+    // is_page_stored() for a page of the last read_as_stored().
     Result<bool> is_stored(uint32_t pgno, ByteView image);
     // From now on read() shows the database as it is at this moment, whatever is committed later.
     // Requires: a read transaction is open on the handle's connection, until the last read().
@@ -43,8 +60,7 @@ class PageReader {
     const WalIndexHeader& shows() const { return seen_; }
     // As of the last refresh() or read().
     bool has_wal() const { return !newest_frame_.empty(); }
-    // SQLite's lock-byte page, which never holds data.
-    uint32_t lock_page() const { return 0x40000000u / page_bytes_ + 1; }
+    uint32_t lock_page() const { return lock_page_of(page_bytes_); }
 
   private:
     explicit PageReader(SqliteHandle& handle) : handle_(&handle) {}
