@@ -228,7 +228,9 @@ Result<bool> FileCopy::has_pages(Pack& pack, const PackedFile& packed, const Pag
     if (reader.page_bytes() != packed.page_bytes) return false;
     Bytes image(packed.page_bytes), wanted(packed.page_bytes);
     for (const uint32_t pgno : pages) {
-        TANIST_TRY(reader.read(pgno, image));
+        TANIST_TRY(reader.read_as_stored(pgno, image));
+        if (!TANIST_TRY(reader.is_stored(pgno, image))) return false;
+        if (pgno == 1) set_primary_page_1(image);
         TANIST_TRY(pack.read(packed, pgno, wanted));
         if (!is_same_page(pgno, image, wanted)) return false;
     }

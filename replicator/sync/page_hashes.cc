@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replicator/apply/wal_writer.h"
 #include "replicator/base/hash.h"
 #include "replicator/sqlite/database_header.h"
 
@@ -42,10 +43,13 @@ Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint3
     for (uint32_t done = 0; done < there;) {
         const uint32_t part = std::min(together, there - done);
         images.resize(part * page_bytes);
-        TANIST_TRY(pages.read(first + done, images));
+        TANIST_TRY(pages.read_as_stored(first + done, images));
         for (uint32_t i = 0; i < part; ++i, ++done) {
             if (first + done == pages.lock_page()) continue;  // SQLite never uses it
-            hashes[done] = hash128(ByteView(images).subspan(i * page_bytes, page_bytes));
+            const MutableBytes image = MutableBytes(images).subspan(i * page_bytes, page_bytes);
+            if (!TANIST_TRY(pages.is_stored(first + done, image))) continue;
+            if (first + done == 1) set_primary_page_1(image);
+            hashes[done] = hash128(image);
         }
     }
     return hashes;
@@ -58,7 +62,11 @@ Result<std::vector<uint32_t>> find_differing(PageReader& pages, const SyncAsk& a
     };
     std::vector<uint32_t> differing;
     for (uint32_t i = 0; i < std::max(here.size(), ask.hashes.size()); ++i) {
-        if (hash_at(here, i) != hash_at(ask.hashes, i)) differing.push_back(ask.first + i);
+        // Two databases that have both lost a page are not equal.
+        const bool is_lost =
+            i < here.size() && here[i].is_zero() && ask.first + i != pages.lock_page();
+        if (is_lost || hash_at(here, i) != hash_at(ask.hashes, i))
+            differing.push_back(ask.first + i);
     }
     return differing;
 }

@@ -14,7 +14,7 @@ namespace tanist {
 uint32_t used_pages(PageReader& pages);
 
 // The hashes of the pages first, first + 1, ..., at most `count`. Pages beyond used_pages()
-// are left out.
+// are left out. A page that fails is_page_stored() has hash zero.
 Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint32_t count);
 
 // The pages of the range in `ask` that have another hash here, or that only one side has.

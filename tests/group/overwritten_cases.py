@@ -163,3 +163,12 @@ def a_shorter_backup_over_the_open_file_of_a_replica_does_not_reach_its_group(la
     wanted = digest(A)
     copy_over(B), lab.must('switchover', 'a'), lab.streams('b')
     assert digest(B) == wanted
+
+
+@case
+def verify_finds_an_overwritten_page_whose_frame_was_written_back(lab):
+    create(A, 1), lab.cluster()
+    with stock(B) as reader:  # the WAL stays
+        subprocess.run(['cp', B, 'other']), reader.execute('SELECT * FROM t').fetchall()
+        insert(lab.waiting(A, 'applied:1'), 2), lab.stop('b'), copy_over(B)
+        assert values(B) == [1] and list(lab.must('verify', 'b')['files']['differing']) == ['x.db']

@@ -43,6 +43,19 @@ TEST_CASE("page hashes: a page that only one side has differs") {
     CHECK(pages.differing(ask) == std::vector<uint32_t>{size, size + 1});
 }
 
+TEST_CASE("page hashes: a page differs if the file lacks its written-back frame") {
+    Primary primary;
+    primary.commit("INSERT INTO t VALUES(1, randomblob(20000))");
+    primary.db.must("PRAGMA wal_checkpoint");
+    Pages pages(primary.path());
+    const SyncAsk before{1, 1, 100, hash_pages(pages.reader, 1, 100).value()};
+    File file = File::open_unchecked(primary.path(), File::Mode::write).value();
+    REQUIRE(file.write_at(3 * pages.reader.page_bytes(), view_of("evil")).ok());
+    const SyncAsk after{1, 1, 100, hash_pages(pages.reader, 1, 100).value()};
+    CHECK(pages.differing(before) == std::vector<uint32_t>{4});
+    CHECK(pages.differing(after) == std::vector<uint32_t>{4});
+}
+
 TEST_CASE("page reader: a frozen one shows its moment while commits and checkpoints go on") {
     for (const bool written_back : {false, true}) {
         CAPTURE(written_back);
