@@ -149,12 +149,10 @@ bool may_write(const failover::NodeView& view) {
 
 // Returns what keeps this replica from writing its database, or "" as soon as nothing does. Its
 // election would end the old primary's epoch, and then fail.
-std::string await_writable(const Site& site) {
+std::string await_writable(const Site& site, const OperatorCommand& asked) {
     for (const Instant give_up = boot_now() + kElectionSlack;; pause_for(kHeartbeatPoll)) {
-        // A replica that applies checks a changed file by itself.
-        const bool stalls = site.control->apply_stall_ns.load() > 0;
         std::string why =
-            stalls ? why_unready_to_lead(site.layout, site.control) : why_write_locked(site.layout);
+            (asked.force ? why_file_is_unchecked : why_unready_to_lead)(site.layout, site.control);
         if (why.empty() || boot_now() >= give_up) return why;
     }
 }
@@ -313,7 +311,7 @@ void Handover::look_for_heartbeats(PromotionPlan& plan) {
 
 PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     // This wait comes first, so that the members' answers are fresh.
-    const std::string unready = role_.replica() && !asked.force ? await_writable(site_) : "";
+    const std::string unready = role_.replica() ? await_writable(site_, asked) : "";
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
     const Epoch highest = ask_members(plan);
@@ -343,7 +341,8 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     if (leads && change_.is_fenced_by_operator())
         plan.impossible +=
             ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();
-    if (!unready.empty()) plan.impossible = "this node cannot take over: " + unready;
+    if (!unready.empty() && !asked.force)
+        plan.impossible = "this node cannot take over: " + unready;
     if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }

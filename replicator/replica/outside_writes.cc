@@ -66,7 +66,7 @@ void OutsideWrites::end_turn(SqliteHandle& database, bool may_have_written, std:
     kept.modified_ns.store(seen_->file.modified_ns);
 }
 
-std::string why_unready_to_lead(const Layout& layout, const Control& control) {
+std::string why_file_is_unchecked(const Layout& layout, const Control& control) {
     const ControlReplicaFile& kept = control->replica_file;
     const int64_t modified_ns = kept.modified_ns.load();
     const Result<FileStat> file = stat_path(layout.db), wal = stat_path(layout.db + "-wal");
@@ -78,10 +78,11 @@ std::string why_unready_to_lead(const Layout& layout, const Control& control) {
     if (!is_there || (is_between_turns &&
                       (file->modified_ns != modified_ns || (kept.salts != 0 && wal->bytes == 0))))
         return layout.db + " or its WAL has changed, and is not checked yet";
-    return why_write_locked(layout);
+    return "";
 }
 
-std::string why_write_locked(const Layout& layout) {
+std::string why_unready_to_lead(const Layout& layout, const Control& control) {
+    if (std::string why = why_file_is_unchecked(layout, control); !why.empty()) return why;
     if (layout.is_group()) return "";  // no program opens a pack
     const LockHolder locks(layout.db);
     return locks.holder(kLockWrite) != 0 ? locks.describe_writer(layout.db) : "";

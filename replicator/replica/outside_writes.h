@@ -55,7 +55,7 @@ class OutsideWrites {
 // Returns why a promotion might fail now, or "". Any thread of the replica's daemon may call.
 // Another process would take the daemon's locks for a program's.
 std::string why_unready_to_lead(const Layout& layout, const Control& control);
-// Names the program that holds the database's WRITE lock now, or returns "". Callers as above.
-std::string why_write_locked(const Layout& layout);
+// The same, but a program's WRITE lock does not count.
+std::string why_file_is_unchecked(const Layout& layout, const Control& control);
 
 }  // namespace tanist

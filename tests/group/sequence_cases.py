@@ -83,6 +83,14 @@ def the_promotion_of_a_locked_replica_without_its_wal_index_leaves_the_fenced_pr
 
 
 @case
+def a_promotion_right_after_the_removal_of_the_file_leaves_a_primary(lab):
+    two_nodes(lab), lab.must('fence', A), lab.must('verify', A), os.remove(B)
+    if 'error' in lab.tanist('promote', B, '--yes'):  # the sync was slow
+        lab.must('unfence', A)
+    shows(B, 1)
+
+
+@case
 def a_stopped_superseded_primary_is_offered_no_unfence(lab):
     two_nodes(lab, SYNCS_FAIL='fails'), supersede_a_without_its_node_file(lab), lab.kill('a')
     assert 'unfence' not in str([lab.tanist(command, A) for command in ('status', 'doctor')]) and '--listen' in lab.problems(A)
