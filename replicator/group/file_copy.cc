@@ -202,7 +202,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
         if (pages) {
             if (pages->size() > bytes_max / packed.page_bytes) return false;
             if (!TANIST_TRY(write_closed(pack, packed, *pages)))
-                TANIST_TRY(write(pack, packed, std::move(*pages), bytes_max));
+                TANIST_TRY(write(pack, packed, std::move(*pages), known_.place.stamp, bytes_max));
             return true;
         }
     }
@@ -297,6 +297,9 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (!*viewed && view.is_open()) TANIST_TRY(view.keep());
     if (saves && !is_equal)
         TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
+    // The chmod and the close of the view's connection change the stamp, too.
+    const bool renews_stamp = (known_.life != packed.life || view.is_kept()) &&
+                              TANIST_TRY(stamp_of(path_)) == view.place().stamp;
     // Another database lay here, whose mode says nothing about this one.
     for (const char* end : {"", "-wal", "-shm"}) {
         if (known_.life != packed.life && !is_equal && path_exists(path_ + end))
@@ -315,7 +318,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     }
     if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, view.has_other_users()));
     view.close();
-    TANIST_TRY(write(pack, packed, std::move(differing), bytes_max));
+    if (renews_stamp) place.stamp = TANIST_TRY(stamp_of(path_));
+    TANIST_TRY(write(pack, packed, std::move(differing), place.stamp, bytes_max));
     if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, false));
     return true;
 }
@@ -369,7 +373,8 @@ Status FileCopy::record_closed(const PackedFile& packed) {
     return ok_status();
 }
 
-Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uint64_t bytes_max) {
+Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, FileStamp compared,
+                       uint64_t bytes_max) {
     if (!handle_) {
         TANIST_TRY(refuse_readers_of_lost_wal(path_));
         auto opened = connect_to(api_, path_, WalOrigin::known);
@@ -377,6 +382,8 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uin
         (*opened)->skip_syncs();
         TANIST_TRY((*opened)->run("PRAGMA shrink_memory"));  // a cache begins with 20 pages
         const FileStamp stamp = TANIST_TRY(stamp_of(path_));
+        if (stamp != compared)
+            return Error{Errc::busy, path_ + " is written by another program; end that program"};
         wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);
         if (stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};

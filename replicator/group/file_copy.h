@@ -59,7 +59,9 @@ class FileCopy {
     Status check_unknown_file() const;
     Result<bool> refresh(FileView& view);
     Status save(FileView& view, const std::string& folder);
-    Status write(Pack& pack, const PackedFile& packed, PageList pages, uint64_t bytes_max);
+    // `pages` are those that the file lacked when it had the stamp `compared`.
+    Status write(Pack& pack, const PackedFile& packed, PageList pages, FileStamp compared,
+                 uint64_t bytes_max);
     Result<bool> write_closed(Pack& pack, const PackedFile& packed, const PageList& pages);
     uint64_t bytes_to_write_back();
     Status record_wal();

@@ -172,3 +172,16 @@ def verify_finds_an_overwritten_page_whose_frame_was_written_back(lab):
         subprocess.run(['cp', B, 'other']), reader.execute('SELECT * FROM t').fetchall()
         insert(lab.waiting(A, 'applied:1'), 2), lab.stop('b'), copy_over(B)
         assert values(B) == [1] and list(lab.must('verify', 'b')['files']['differing']) == ['x.db']
+
+
+def is_repaired_after_a_copy_during_a_write_to(lab, path):
+    create(A, 1), shutil.copy(A, 'other'), run(A, 'INSERT INTO t VALUES(2)')
+    with lab.failing_disk(WRITES_HANG='hangs'):
+        lab.cluster()
+    os.symlink(path, 'hangs'), lab.connect(A).execute('INSERT INTO ballast VALUES(randomblob(400000))')
+    eventually(lambda: os.path.exists('hangs.seen')), copy_over(B), os.remove('hangs'), become_equal('a', 'b')
+
+
+@case
+def a_replica_of_a_group_notices_a_copy_while_it_connects(lab):
+    is_repaired_after_a_copy_during_a_write_to(lab, B + '-shm')
