@@ -377,6 +377,10 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
                        uint64_t bytes_max) {
     if (!handle_) {
         TANIST_TRY(refuse_readers_of_lost_wal(path_));
+        // After the connect, the close of this descriptor would drop SQLite's locks.
+        TruncationWatch truncation;
+        if (const auto file = File::open_unchecked(path_, File::Mode::read))
+            truncation = TruncationWatch(file->fd());
         auto opened = connect_to(api_, path_, WalOrigin::known);
         if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
         (*opened)->skip_syncs();
@@ -386,6 +390,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
             return Error{Errc::busy, path_ + " is written by another program; end that program"};
         wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);
+        truncation_ = std::move(truncation);
         if (stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
         known_.place.stamp = stamp;
     }
@@ -412,6 +417,12 @@ Status FileCopy::record_wal() {
     known_.place.backfilled = info->backfilled;
     known_.place.backfill_attempted = info->backfill_attempted;
     return ok_status();
+}
+
+// The new stamp would also cover a `cp` during the checkpoint.
+void FileCopy::record_checkpoint() {
+    if (const Result<FileStamp> stamp = age(path_)) known_.place.stamp = *stamp;
+    if (truncation_.take()) known_.place.stamp.changed_ns = 0;  // equals no file's stamp
 }
 
 bool FileCopy::waits_for_readers(Nanos longest, uint64_t bytes_max) {
@@ -451,12 +462,12 @@ bool FileCopy::write_back(uint64_t bytes_max) {
         write_back_failed_at_ = boot_now();
         return false;
     }
+    record_checkpoint();
     // SQLite overwrites a restarted WAL, and never shortens it.
     if (const Result<FileStat> wal = stat_path(path_ + "-wal");
         wal && wal->bytes > kWalKeptBytesMax)
         static_cast<void>(WalWriter(*handle_, *handle_).empty_wal(Nanos(0)));
     if (!record_wal()) return false;
-    if (const Result<FileStamp> stamp = age(path_)) place.stamp = *stamp;
     return place.backfilled == place.wal.max_frame;
 }
 
@@ -465,6 +476,7 @@ void FileCopy::close() {
     write_back(UINT64_MAX);
     const Result<FileStamp> stamp = stamp_of(path_);
     handle_.reset();
+    truncation_ = {};
     // SQLite leaves the WAL of a replaced file, and would play it into the new one.
     if (stamp && stamp->inode != known_.place.stamp.inode) static_cast<void>(remove_wal_of(path_));
 }

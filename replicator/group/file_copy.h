@@ -8,6 +8,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/group/ledger.h"
 #include "replicator/group/saved_copies.h"
+#include "replicator/sqlite/overwrite_watch.h"
 
 namespace tanist {
 
@@ -65,6 +66,7 @@ class FileCopy {
     Result<bool> write_closed(Pack& pack, const PackedFile& packed, const PageList& pages);
     uint64_t bytes_to_write_back();
     Status record_wal();
+    void record_checkpoint();
     Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
     Result<bool> remove(Pack& pack, uint64_t bytes_max);
@@ -82,7 +84,8 @@ class FileCopy {
     RestartWait restart_wait_;
     Instant write_back_failed_at_;
     std::unique_ptr<SqliteHandle> handle_;
-    WalInodes wal_inodes_{};  // of the -wal and -shm that `handle_` has open
+    WalInodes wal_inodes_{};      // of the -wal and -shm that `handle_` has open
+    TruncationWatch truncation_;  // of the file that `handle_` has open
 };
 
 }  // namespace tanist

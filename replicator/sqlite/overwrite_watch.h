@@ -24,13 +24,24 @@ struct FileSample {
     std::vector<std::pair<uint32_t, uint64_t>> pages;  // number and hash
 };
 
+class TruncationWatch {
+  public:
+    TruncationWatch() = default;
+    explicit TruncationWatch(int fd);  // `fd` may be closed afterwards
+    // True if the file was truncated since the last call. False also if the file system cannot
+    // tell.
+    bool take();
+
+  private:
+    std::shared_ptr<void> first_page_;
+    bool is_marked_ = false;
+};
+
 class OverwriteWatch {
   public:
     // Watches this file from now on. `file` must stay open until the next call.
     void follow(const SharedLock& file);
-    // True if the file was truncated since the last call. False also if the file system cannot
-    // tell.
-    bool take_truncation();
+    bool take_truncation() { return truncation_.take(); }
     // Tells the watch that a commit has changed this page.
     void record_page(uint32_t pgno, uint32_t page_bytes);
     FileSample sample() const;
@@ -46,8 +57,7 @@ class OverwriteWatch {
     FileSample read_pages(const FileSample& wanted) const;
 
     int fd_ = -1;
-    std::shared_ptr<void> first_page_;
-    bool is_marked_ = false;
+    TruncationWatch truncation_;
     uint32_t page_bytes_ = 4096;              // a guess until the first commit
     std::array<uint32_t, kPages> written_{};  // by page number modulo kPages
 };

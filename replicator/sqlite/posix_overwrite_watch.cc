@@ -35,22 +35,26 @@ void await_truncation(int fd) {
 
 }  // namespace
 
-void OverwriteWatch::follow(const SharedLock& file) {
-    *this = {};
-    fd_ = file.fd();
-    void* page = ::mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE, file.fd(), 0);
+TruncationWatch::TruncationWatch(int fd) {
+    void* page = ::mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE, fd, 0);
     if (page != MAP_FAILED) first_page_.reset(page, [](void* mapped) { ::munmap(mapped, 1); });
-    take_truncation();
+    take();
 }
 
 // An empty file cannot be marked, so each call tries again.
-bool OverwriteWatch::take_truncation() {
+bool TruncationWatch::take() {
     char found = kPrivateMark;
     const bool is_lost =
         is_marked_ && (copy_byte(first_page_.get(), &found) == EFAULT || found != kPrivateMark);
     if (is_lost || !is_marked_)
         is_marked_ = first_page_ && copy_byte(&kPrivateMark, first_page_.get()) == 0;
     return is_lost;
+}
+
+void OverwriteWatch::follow(const SharedLock& file) {
+    *this = {};
+    fd_ = file.fd();
+    truncation_ = TruncationWatch(fd_);
 }
 
 void OverwriteWatch::record_page(uint32_t pgno, uint32_t page_bytes) {

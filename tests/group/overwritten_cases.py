@@ -185,3 +185,8 @@ def is_repaired_after_a_copy_during_a_write_to(lab, path):
 @case
 def a_replica_of_a_group_notices_a_copy_while_it_connects(lab):
     is_repaired_after_a_copy_during_a_write_to(lab, B + '-shm')
+
+
+@case
+def a_replica_of_a_group_notices_a_copy_during_its_checkpoint(lab):
+    is_repaired_after_a_copy_during_a_write_to(lab, B)
