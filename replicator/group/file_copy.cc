@@ -427,8 +427,9 @@ void FileCopy::record_checkpoint() {
 
 bool FileCopy::waits_for_readers(Nanos longest, uint64_t bytes_max) {
     return handle_ && WalWriter(*handle_, *handle_).waits_for_readers(restart_wait_, longest, [&] {
+        const Instant failed_before = write_back_failed_at_;
         write_back(bytes_max);
-        return is_untouched();  // a checkpoint that fails midway leaves another stamp
+        return write_back_failed_at_ == failed_before && is_untouched();
     });
 }
 
@@ -449,7 +450,9 @@ bool FileCopy::has_long_write_back(uint64_t bytes_max) {
            bytes_to_write_back() > bytes_max;
 }
 
-// After a failure the stamp is not the known one, so the next update() compares the file.
+// On a full disk, the WAL still has each page that the checkpoint has written. Any other failure
+// may come from another program's write, so the stamp stays, and the next update() compares the
+// file.
 bool FileCopy::write_back(uint64_t bytes_max) {
     FilePlace& place = known_.place;
     if (!handle_ || place.backfilled == place.wal.max_frame || !is_untouched()) return true;
@@ -458,11 +461,12 @@ bool FileCopy::write_back(uint64_t bytes_max) {
         const uint64_t bytes = bytes_to_write_back();
         if (bytes == 0 || bytes > bytes_max) return false;
     }
-    if (!handle_->checkpoint_passive()) {
+    const auto done = handle_->checkpoint_passive();
+    if (done || done.error().code == Errc::no_space) record_checkpoint();
+    if (!done) {
         write_back_failed_at_ = boot_now();
         return false;
     }
-    record_checkpoint();
     // SQLite overwrites a restarted WAL, and never shortens it.
     if (const Result<FileStat> wal = stat_path(path_ + "-wal");
         wal && wal->bytes > kWalKeptBytesMax)

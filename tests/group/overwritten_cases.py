@@ -190,3 +190,18 @@ def a_replica_of_a_group_notices_a_copy_while_it_connects(lab):
 @case
 def a_replica_of_a_group_notices_a_copy_during_its_checkpoint(lab):
     is_repaired_after_a_copy_during_a_write_to(lab, B)
+
+
+@case
+def a_checkpoint_on_a_full_disk_is_not_taken_for_a_copy(lab):
+    os.mkdir('a/s'), os.mkdir('b', 0o700), lab.small_disk('b/s'), create('a/s/x.db', 1, megabytes=20)
+    lab.must('init', 'a', '--pattern', 's/*.db'), lab.start('b'), lab.add('a', 'b'), lab.start('a'), lab.streams('a')
+    db, grow = lab.waiting('a/s/x.db', 'applied:1'), 'INSERT INTO ballast VALUES(randomblob(?))'
+    with stock('b/s/x.db') as reader:  # the WAL keeps its room
+        reader.execute('SELECT * FROM t').fetchall(), db.execute(grow, [900000])
+        with full_disk('b/s'):
+            before = lab.bytes_read('b')
+            for _ in range(5):
+                db.execute(grow, [70000])
+            assert lab.bytes_read('b') - before < 20e6
+    become_equal('a', 'b')
