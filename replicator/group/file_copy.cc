@@ -176,7 +176,14 @@ FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string
       name_(name),
       path_(layout.path_of(name)),
       known_(known),
-      doubted_(doubted) {}
+      doubted_(doubted),
+      has_other_writer_(known.has_other_writer) {}
+
+KnownFile FileCopy::known() const {
+    KnownFile known = known_;
+    known.has_other_writer = has_other_writer_;
+    return known;
+}
 
 bool FileCopy::is_untouched() const {
     if (!handle_) return known_.marked && is_at_rest(path_, known_.place);
@@ -400,8 +407,9 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
     known_.tag = packed.tag;
     known_.marked = known_.place.stamp_counts = true;
     TANIST_TRY(record_wal());
-    if (known_.place.wal.max_frame >=
-        known_.place.backfilled + kWriteBackFrames + packed.id % kWriteBackFrames)
+    if (has_other_writer_ || known_.place.wal.max_frame >= known_.place.backfilled +
+                                                               kWriteBackFrames +
+                                                               packed.id % kWriteBackFrames)
         write_back(bytes_max);
     return ok_status();
 }
@@ -479,6 +487,7 @@ void FileCopy::close() {
     if (!handle_) return;
     write_back(UINT64_MAX);
     const Result<FileStamp> stamp = stamp_of(path_);
+    has_other_writer_ |= stamp && *stamp != known_.place.stamp;
     handle_.reset();
     truncation_ = {};
     // SQLite leaves the WAL of a replaced file, and would play it into the new one.

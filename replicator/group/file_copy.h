@@ -41,7 +41,7 @@ class FileCopy {
     Result<bool> has_pages(Pack& pack, const PackedFile& packed, const PageList& pages);
     // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
-    const KnownFile& known() const { return known_; }
+    KnownFile known() const;
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
     // True: update() should wait, so that the WAL can restart. Ask again soon.
@@ -79,6 +79,9 @@ class FileCopy {
     const std::string path_;
     KnownFile known_;
     bool doubted_;
+    // Another program has written the open file, probably by a checkpoint. That costs a comparison
+    // of all pages. So each commit is written back at once, and the next checkpoint writes nothing.
+    bool has_other_writer_;
     bool did_not_fit_ = false;  // the last create() has filled the disk
     bool avoids_connection_ = false;
     RestartWait restart_wait_;

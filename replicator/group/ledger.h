@@ -20,7 +20,8 @@ struct KnownFile {
     int64_t tag = 0;  // 0: nothing is known
     FilePlace place;
     bool marked = false;
-    int64_t life = 0;  // see PackedFile
+    int64_t life = 0;               // see PackedFile
+    bool has_other_writer = false;  // see FileCopy; it is not saved
 };
 
 // Equals no tag of a pack, because those are odd.

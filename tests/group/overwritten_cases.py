@@ -205,3 +205,13 @@ def a_checkpoint_on_a_full_disk_is_not_taken_for_a_copy(lab):
                 db.execute(grow, [70000])
             assert lab.bytes_read('b') - before < 20e6
     become_equal('a', 'b')
+
+
+@case
+def only_the_first_checkpoint_of_a_reader_costs_a_whole_comparison(lab):
+    create(A, 1, megabytes=10), lab.cluster()
+    db, before = lab.waiting(A, 'applied:1'), lab.bytes_read('b')
+    with stock(B) as reader:
+        for mode in ['PASSIVE', 'TRUNCATE'] * 5:
+            insert(db, 2), reader.executescript(f'SELECT * FROM t; PRAGMA wal_checkpoint({mode})')
+    assert lab.bytes_read('b') - before < 70e6  # file and pack have 20 MB
