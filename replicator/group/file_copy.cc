@@ -19,6 +19,7 @@ namespace {
 // as many again, so that files with the same load do not all checkpoint at once.
 constexpr uint32_t kWriteBackFrames = 8;
 constexpr Nanos kWriteBackAgainAfter = std::chrono::seconds(1);
+constexpr Nanos kCopyPatience = 500ms;  // SQLite's readers open a file for writing, too
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
 constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
@@ -68,6 +69,10 @@ bool may_save(uint64_t bytes_max) { return bytes_max == UINT64_MAX; }
 
 bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
+}
+
+Error written_by_other(const std::string& path) {
+    return {Errc::busy, path + " is written by another program; end that program"};
 }
 
 Status copy_content(const File& in, File& out) {
@@ -215,6 +220,8 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     }
     if (wal_backlog_bytes() > bytes_max) return false;
     close();
+    // The stamp of the repair could cover the rest of a `cp`.
+    if (boot_now() < awaits_copy_until_ && is_being_written(path_)) return written_by_other(path_);
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
         return found ? alone.error() : Result<bool>(true);
@@ -393,8 +400,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
         (*opened)->skip_syncs();
         TANIST_TRY((*opened)->run("PRAGMA shrink_memory"));  // a cache begins with 20 pages
         const FileStamp stamp = TANIST_TRY(stamp_of(path_));
-        if (stamp != compared)
-            return Error{Errc::busy, path_ + " is written by another program; end that program"};
+        if (stamp != compared) return written_by_other(path_);
         wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);
         truncation_ = std::move(truncation);
@@ -430,7 +436,13 @@ Status FileCopy::record_wal() {
 // The new stamp would also cover a `cp` during the checkpoint.
 void FileCopy::record_checkpoint() {
     if (const Result<FileStamp> stamp = age(path_)) known_.place.stamp = *stamp;
-    if (truncation_.take()) known_.place.stamp.changed_ns = 0;  // equals no file's stamp
+    record_truncation();
+}
+
+void FileCopy::record_truncation() {
+    if (!truncation_.take()) return;
+    known_.place.stamp.changed_ns = 0;  // equals no file's stamp
+    awaits_copy_until_ = boot_now() + kCopyPatience;
 }
 
 bool FileCopy::waits_for_readers(Nanos longest, uint64_t bytes_max) {
@@ -489,6 +501,7 @@ void FileCopy::close() {
     const Result<FileStamp> stamp = stamp_of(path_);
     has_other_writer_ |= stamp && *stamp != known_.place.stamp;
     handle_.reset();
+    record_truncation();
     truncation_ = {};
     // SQLite leaves the WAL of a replaced file, and would play it into the new one.
     if (stamp && stamp->inode != known_.place.stamp.inode) static_cast<void>(remove_wal_of(path_));

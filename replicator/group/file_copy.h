@@ -67,6 +67,7 @@ class FileCopy {
     uint64_t bytes_to_write_back();
     Status record_wal();
     void record_checkpoint();
+    void record_truncation();
     Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
     Result<bool> remove(Pack& pack, uint64_t bytes_max);
@@ -86,6 +87,7 @@ class FileCopy {
     bool avoids_connection_ = false;
     RestartWait restart_wait_;
     Instant write_back_failed_at_;
+    Instant awaits_copy_until_;
     std::unique_ptr<SqliteHandle> handle_;
     WalInodes wal_inodes_{};      // of the -wal and -shm that `handle_` has open
     TruncationWatch truncation_;  // of the file that `handle_` has open

@@ -40,11 +40,6 @@ bool is_hot(const std::string& path) {
     return !file->read_at(0, first) || first[0] != 0;
 }
 
-bool is_being_written(const std::string& path) {
-    const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    return file && is_open_for_writing(file->fd());
-}
-
 Status open_once(File& file, const std::string& path, File::Mode mode) {
     if (file.is_open()) return ok_status();
     Result<File> opened = File::open_unchecked(path, mode);
@@ -53,6 +48,11 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
 }
 
 }  // namespace
+
+bool is_being_written(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && is_open_for_writing(file->fd());
+}
 
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal) {
