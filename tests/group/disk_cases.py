@@ -71,7 +71,7 @@ def a_replica_with_room_for_its_pack_only_names_the_database_and_is_promoted_wit
     lab.must('init', 'a', '--pattern', 't/*.db')
     lab.cluster()
     with full_disk('b/t'):
-        insert(lab.waiting('a/t/x.db'), 2)
+        lab.waiting('a/t/x.db').executescript('BEGIN; INSERT INTO t VALUES(2); CREATE TABLE grows(v); COMMIT')
         eventually(lambda: lab.databases('b/t/x.db')['asked']['problem'])
         lab.fail_over()
         eventually(lambda: 'takes no writes yet' in lab.databases('b/t/x.db')['asked']['problem'])
