@@ -29,9 +29,10 @@ void for_each_field(Known& known, Visit visit) {
         wal.frame_checksum.a, wal.frame_checksum.b);
 }
 
-// `image` is from view.read(). Page 1 gets its stored versions back.
+// `image` is from view.read(), which changes page 1 and ignores the frames that were written back.
+// A recovery would bring such a frame back.
 Result<bool> is_stored_in(FileView& view, uint32_t pgno, MutableBytes image) {
-    if (pgno == 1) TANIST_TRY(view.read_stored(pgno, image));
+    if (pgno == 1 || view.was_read_from_wal(pgno)) TANIST_TRY(view.read_stored(pgno, image));
     const PageOrigin origin{.pgno = pgno,
                             .frame = view.was_read_from_wal(pgno) ? view.frame_of(pgno) : 0,
                             .backfilled = view.place().backfilled,
