@@ -137,11 +137,15 @@ Status FileView::refresh_steadily() {
 }
 
 Status FileView::read_index(FilePlace& place) const {
-    alignas(8) uint8_t head[kIndexHeadBytes];
+    alignas(8) uint8_t head[kIndexHeadBytes], again[kIndexHeadBytes];
     for (int reads = 0; reads < kIndexReadsMax && index_.read_exactly_at(0, head); ++reads) {
         const std::optional<WalIndexHeader> header = read_wal_index_header(head);
         if (!header || header->version != kWalIndexVersion) continue;
         const WalCheckpointInfo info = read_checkpoint_info(head);
+        // A read is not atomic. A checkpoint after a later commit skips that commit's pages.
+        if (info.backfilled != 0 &&
+            (!index_.read_exactly_at(0, again) || read_wal_index_header(again) != header))
+            continue;
         place.wal = *header;
         place.index_id = ByteReader(ByteView(head).subspan(kIndexIdAt)).u64();
         place.backfilled = info.backfilled;
