@@ -153,7 +153,9 @@ std::string await_writable(const Site& site, const OperatorCommand& asked) {
     for (const Instant give_up = boot_now() + kElectionSlack;; pause_for(kHeartbeatPoll)) {
         std::string why =
             (asked.force ? why_file_is_unchecked : why_unready_to_lead)(site.layout, site.control);
-        if (why.empty() || boot_now() >= give_up) return why;
+        // Zero: the apply thread may be finding a change just now, or it waits for a sync.
+        const bool has_checked = site.control->replica_file.modified_ns.load() != 0;
+        if ((why.empty() && has_checked) || boot_now() >= give_up) return why;
     }
 }
 

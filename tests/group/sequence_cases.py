@@ -83,6 +83,14 @@ def the_promotion_of_a_locked_replica_without_its_wal_index_leaves_the_fenced_pr
 
 
 @case
+def a_promotion_right_after_a_touch_of_the_file_leaves_a_primary(lab):
+    two_nodes(lab), lab.must('fence', A), lab.must('verify', A), os.utime(B)
+    if 'error' in lab.tanist('promote', B, '--yes'):  # the sync was slow
+        lab.must('unfence', A)
+    shows(B, 1)
+
+
+@case
 def a_promotion_right_after_the_removal_of_the_file_leaves_a_primary(lab):
     two_nodes(lab), lab.must('fence', A), lab.must('verify', A), os.remove(B)
     if 'error' in lab.tanist('promote', B, '--yes'):  # the sync was slow
