@@ -499,7 +499,7 @@ void FileCopy::close() {
     if (!handle_) return;
     write_back(UINT64_MAX);
     const Result<FileStamp> stamp = stamp_of(path_);
-    has_other_writer_ |= stamp && *stamp != known_.place.stamp;
+    has_other_writer_ |= stamp && stamp->modified_ns != known_.place.stamp.modified_ns;
     handle_.reset();
     record_truncation();
     truncation_ = {};
