@@ -63,21 +63,24 @@ Status check_restart_is_elected(const Layout& layout, const MemberList& rest, co
     asked.push_back(removed);
     const std::vector<PolledStatus> answers = poll_status(layout, Settings{}, asked, kPollPatience);
     TANIST_TRY(check_asked(answers));
-    const auto can_elect = [&](std::span<const PolledStatus> present) {
+    const auto can_elect = [&](std::span<const PolledStatus> present, failover::NodeSet suspects) {
         std::vector<NodeKey> voters = config->voters();
         std::erase_if(voters, [&](const NodeKey& voter) {
             return voter != self && !failover::is_authority(voter) &&
                    std::ranges::count(present, to_string(voter), &PolledStatus::key) == 0;
         });
-        std::vector<NodeKey> suspects = voters;
-        std::erase_if(suspects, [&](const NodeKey& voter) {
-            const auto said = std::ranges::find(present, to_string(voter), &PolledStatus::key);
-            return said == present.end() || !said->suspect;
-        });
         return failover::can_elect(*config, voters, suspects);
     };
-    if (!can_elect(answers) || can_elect(std::span(answers).first(answers.size() - 1)))
-        return ok_status();
+    const auto is_needed = [&](failover::NodeSet suspects) {
+        return can_elect(answers, suspects) &&
+               !can_elect(std::span(answers).first(answers.size() - 1), suspects);
+    };
+    std::vector<NodeKey> suspects = config->voters();
+    std::erase_if(suspects, [&](const NodeKey& voter) {
+        const auto said = std::ranges::find(answers, to_string(voter), &PolledStatus::key);
+        return said == answers.end() || !said->suspect;
+    });
+    if (!is_needed(suspects) && !is_needed({})) return ok_status();
     return refused("this node's daemon is stopped, and without " + removed.name +
                    " too few voters answer to elect it; first start it and the others; a lone node "
                    "needs `tanist members forget-voters` (--force for a leaked key)");

@@ -223,6 +223,8 @@ def a_change_of_voters_waits_for_a_restored_voter_that_its_election_needs(lab):
 
 @case
 def a_stopped_primary_counts_on_no_restored_voter_when_it_removes_another(lab):
-    a, _, c, d = elect(lab, 'abcd', 'durable:1')
+    a, b, c, d = elect(lab, 'abcd', 'durable:1')
     lab.streams(a, 3), restore_and_hold(lab, d), lab.must('pause', a), lab.stop(a)
+    assert 'too few voters' in str(lab.tanist('members', 'remove', a, lab.endpoint(c)))
+    lab.kill(b)
     assert 'too few voters' in str(lab.tanist('members', 'remove', a, lab.endpoint(c)))
