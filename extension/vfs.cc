@@ -180,9 +180,9 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             *static_cast<DatabaseFile**>(argument) = &db;
             return SQLITE_OK;
         case SQLITE_FCNTL_PERSIST_WAL:
-            if (db.in_group()) break;
-            // The WAL must stay at the last close, whatever the program asks for.
-            *static_cast<int*>(argument) = 1;
+            // Whatever the program asks for: an engine needs the WAL after the last close, and a
+            // group's daemon would take it for that of a killed program.
+            *static_cast<int*>(argument) = db.in_group() ? 0 : 1;
             return SQLITE_OK;
         case SQLITE_FCNTL_SYNC:
             if (db.journal != Journal::first_transaction) break;

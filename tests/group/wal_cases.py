@@ -140,3 +140,14 @@ def a_checkpoint_behind_a_steady_writers_lock_makes_the_file_whole(lab):
     with stock(DB) as other:
         eventually(lambda: (done := other.execute('PRAGMA wal_checkpoint').fetchone())[1] == done[2] > 0)
     subprocess.check_call(['cp', DB, 'copy.db']), shows('copy.db', *[1] * 20), db.close()
+
+
+@case
+def a_program_that_asks_for_a_persistent_wal_leaves_a_group_nothing_to_recover(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('a'), lab.connect(':memory:')
+    sqlite, db, persist_wal = ctypes.CDLL('libsqlite3.so.0'), ctypes.c_void_p(), 10
+    sqlite.sqlite3_open(b'a/x.db', ctypes.byref(db))
+    sqlite.sqlite3_file_control(db, b'main', persist_wal, ctypes.byref(ctypes.c_int(1)))
+    sqlite.sqlite3_exec(db, b'INSERT INTO t VALUES(1)', None, None, None), sqlite.sqlite3_close(db)
+    assert not os.path.exists('a/x.db-wal')
+    lab.start('a'), shows('b/x.db', 1)
