@@ -45,7 +45,8 @@ if(TARGET manual)
            an_unknown_schema_stops a_timeout_damages a_retry_that_changes program_has_reset
            from_its_copy_at behind_a_long_path idle_successor_cannot_sync
            a_failed_call_joins_no_former_wal parses_no_schema
-           makes_no_database_behind repaired_although_its_wal)
+           makes_no_database_behind repaired_although_its_wal a_recovery_hides_no
+           writes_no_removed_wal)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})
