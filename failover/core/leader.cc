@@ -46,7 +46,7 @@ void Leader::begin(const Token& token) {
     policy_.paused = stored_.paused;
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
     change_ = Change::none;
-    announces_ = false;
+    attempt_ = 0;
     may_have_rival_ = stored_.id.announces_list() && stored_.id.epoch > config_.id.epoch;
     // If only the authority voted, the replica has been missed for more than a promise already.
     const bool alone = token.grants.size() == 2 && token.has_authority();

@@ -62,9 +62,10 @@ class Leader : NodePart {
     void on_drained();
     void on_app_gone();
     Status set_paused(bool paused);
-    void announce_list(Epoch in);  // see event::AnnounceList
+    void announce_list(Epoch in, uint64_t attempt);  // see event::AnnounceList
+    void withdraw_list() { attempt_ = 0; }
 
-    bool has_announced() const;
+    uint64_t announced() const;
     bool may_have_rival() const { return active() && may_have_rival_; }
 
     // Whether this leader steps down if `voter` claims, without proof, to have promised a higher
@@ -109,6 +110,7 @@ class Leader : NodePart {
     void set_gate();
     void begin_storing(Policy next, Change change);
     void send_policy();
+    bool has_stored_announcement() const;
     bool may_strengthen() const;
     void maintain_change();
     void maintain_strength();
@@ -144,7 +146,7 @@ class Leader : NodePart {
     Lsn proof_;  // proving: LSN of the record that proves it; zero: not yet appended
     Instant resend_{0};
     // The list of voters: see NodeView.
-    bool announces_ = false;
+    uint64_t attempt_ = 0;
     bool may_have_rival_ = false;
     // Hand-over.
     NodeKey target_;

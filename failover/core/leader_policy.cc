@@ -16,10 +16,13 @@
 namespace tanist::failover {
 
 void Leader::begin_storing(Policy next, Change change) {
-    next.id = {epoch(), ++policy_step_};
+    next.id = {epoch(), policy_step_ + 1};
     // A voter keeps only its newest policy, so that one must repeat an announcement.
-    if (announces_ || (may_have_rival_ && !mutant(Mutation::rival_forgotten)))
+    if (attempt_ != 0 || (may_have_rival_ && !mutant(Mutation::rival_forgotten)))
         next.id.step |= kAnnouncesList;
+    else if (next.id.announces_list())
+        ++next.id.step;
+    policy_step_ = next.id.step;
     next_ = next;
     change_ = change;
     storing_at_.clear();
@@ -77,7 +80,9 @@ void Leader::maintain_change() {
     }
     switch (change_) {
         case Change::none:
-            if (announces_ && !has_announced()) return begin_storing(policy_, Change::storing);
+            // An announcement, or its withdrawal. With a rival it stands for that list, too.
+            if (has_stored_announcement() ? attempt_ == 0 && !may_have_rival_ : attempt_ != 0)
+                return begin_storing(policy_, Change::storing);
             if (phase_ != LeaderPhase::open) return;
             maintain_strength();
             return send_policy();
@@ -109,14 +114,17 @@ void Leader::maintain_strength() {
     if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing);
 }
 
-void Leader::announce_list(Epoch in) {
-    if (in == epoch() && !mutant(Mutation::list_unannounced)) announces_ = true;
+void Leader::announce_list(Epoch in, uint64_t attempt) {
+    if (in == epoch()) attempt_ = attempt;
 }
 
-bool Leader::has_announced() const {
-    if (mutant(Mutation::list_unannounced)) return true;
-    return active() && stored_.id.epoch == epoch() && stored_.id.announces_list();
+// While a later policy is being stored, some voters may have a withdrawal.
+bool Leader::has_stored_announcement() const {
+    if (mutant(Mutation::list_unannounced)) return attempt_ != 0;
+    return stored_.id == next_.id && stored_.id.epoch == epoch() && stored_.id.announces_list();
 }
+
+uint64_t Leader::announced() const { return active() && has_stored_announcement() ? attempt_ : 0; }
 
 Status Leader::set_paused(bool paused) {
     if (phase_ != LeaderPhase::open) return refused("this node is not the primary");

@@ -6,7 +6,7 @@
 
 namespace tanist::failover {
 
-// True if this node may give event::AnnounceList. It makes the list when NodeView::has_announced.
+// True if this node may give event::AnnounceList. It makes the list after NodeView::announced.
 // `adds_needed_voter`: too few replicas follow for the barrier, and the change adds a voter.
 bool may_change_list(const NodeView& view, const Config& present, bool adds_needed_voter,
                      Instant now);

@@ -161,7 +161,8 @@ void Node::handle(const Event& event) {
             leader_.step_down("it is being stopped");
             voter_.persist();  // a witness has its newest watermark only in memory
         },
-        [&](const event::AnnounceList& e) { leader_.announce_list(e.epoch); },
+        [&](const event::AnnounceList& e) { leader_.announce_list(e.epoch, e.attempt); },
+        [&](const event::WithdrawList&) { leader_.withdraw_list(); },
         [&](const event::SwitchOver& e) { report(leader_.switch_over_to(e.to), "switchover"); },
         [&](const event::Promote& e) { report(promote(e.order), "promotion"); },
         [&](const event::Pause& e) { report(leader_.set_paused(e.paused), "pause"); },
@@ -301,7 +302,7 @@ NodeView Node::view() const {
     view.order_patience = candidate_.order_patience();
     view.withholds_until = voter_.withholds_until();
     view.withholds_release = leader_.withholds_release();
-    view.has_announced = leader_.has_announced();
+    view.announced = leader_.announced();
     view.may_have_rival = leader_.may_have_rival();
     view.suspect_voters = leader_.suspects();
     view.suspect = voter_.hard_state().suspect;

@@ -62,7 +62,11 @@ struct CleanStop {};  // the process ends
 // The leader of `epoch` wants to make a list of voters. Requires: may_change_list() in that epoch.
 struct AnnounceList {
     Epoch epoch;
+    // Not zero, and new each time. So a view from before a queued WithdrawList confirms nothing.
+    uint64_t attempt = 0;
 };
+// No attempt so far will make a list. A Node ends before its list is written, so none has made one.
+struct WithdrawList {};
 // Orders of an operator. If an order cannot begin, a Report says why.
 struct SwitchOver {
     NodeKey to;
@@ -82,7 +86,7 @@ using Event =
                  event::LogMoved, event::Progress, event::Acknowledged, event::BarrierAppended,
                  event::MayStand, event::Greeted, event::Drained, event::AppGone, event::CleanStop,
                  event::SwitchOver, event::Promote, event::Pause, event::Recover,
-                 event::AuthorityAnswered, event::AnnounceList>;
+                 event::AuthorityAnswered, event::AnnounceList, event::WithdrawList>;
 
 enum class NodeRole : uint8_t { replica, candidate, primary, witness, stopped };
 const char* to_string(NodeRole role);
@@ -102,7 +106,7 @@ struct NodeView {
     Instant withholds_until{0};
     Nanos order_patience{0};  // how long an event::Promote would be tried
     bool withholds_release = false;
-    bool has_announced = false;   // a majority has stored that this leader may make a list
+    uint64_t announced = 0;       // the AnnounceList::attempt that may make a list; zero: none
     bool may_have_rival = false;  // a list was announced after this leader's, and before its term
     std::vector<NodeKey> suspect_voters;  // as far as this leader knows
     bool suspect = false;

@@ -114,6 +114,7 @@ class Elections {
     // -- voter_changes.cc
     void found_voters_when_due();
     void change_voters_when_due();
+    void attempt_change();
     void publish_outcome(const std::string& problem, const Status& done);
     void enter_answers();
     Status check_answer(const Member& member) const;
@@ -150,6 +151,7 @@ class Elections {
     const Instant began_ = boot_now();
     RateLimit changes_{2s};                    // attempts to change the list
     std::optional<std::string> last_outcome_;  // why the last one failed
+    uint64_t attempts_ = 0;                    // see event::AnnounceList
     Instant host_started_{0};
     std::shared_ptr<VoteLink> next_link_;  // for the next host; null: it connects anew
     uint64_t generation_ = 0;              // the number of manual hosts that have stopped

@@ -215,12 +215,13 @@ bool Elections::all_hold_the_log(const failover::Config& list, std::optional<Lsn
 
 // After an error the announcement goes on, so a slow disk only delays the change.
 Status Elections::announce_list(Epoch epoch) {
-    host_->post(failover::event::AnnounceList{epoch});
+    const uint64_t attempt = ++attempts_;
+    host_->post(failover::event::AnnounceList{epoch, attempt});
     const Instant give_up = boot_now() + kHoldPatience;
     for (; boot_now() < give_up; pause_for(kVoterChangePoll)) {
         const failover::NodeView view = host_->view();
         if (view.gate.epoch != epoch || view.role != failover::NodeRole::primary) break;
-        if (view.has_announced) return ok_status();
+        if (view.announced == attempt) return ok_status();
     }
     return Error{Errc::busy, "too few voters have stored that a change begins"};
 }
@@ -241,6 +242,13 @@ bool Elections::outrank_rival() {
 
 void Elections::change_voters_when_due() {
     if (outrank_rival() || !host_ || !role_.engine() || !changes_.allows(boot_now())) return;
+    attempt_change();
+    // An announcement without a list would cost the next leader a second election. adopt() stops
+    // the host before it writes, so a host that has announced has certainly made no list.
+    if (host_ && host_->view().announced != 0) host_->post(failover::event::WithdrawList{});
+}
+
+void Elections::attempt_change() {
     const failover::NodeView view = host_->view();
     const failover::Config now = voters_.config;
     if (!may_change_list(view, now, true, boot_now())) return;

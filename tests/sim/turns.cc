@@ -256,8 +256,17 @@ void Turns::change(Seat& leader) {
     const Config next =
         step_towards(wanted, view, present, owns_every_list_ ? present.id : leader.own);
     if (needs_copies(present, next) && !has_copies(leader, next)) return;
-    step(leader, event::AnnounceList{view.token->epoch()});
-    if (!leader.node->view().has_announced || (!healed_ && chance_.permille(50))) return;
+    uint64_t attempt = outcome_.events;
+    step(leader, event::AnnounceList{view.token->epoch(), attempt});
+    while (!healed_ && chance_.permille(250)) {
+        if (chance_.permille(500)) reached_ = some(reach_permille_ / 2);
+        step(leader, event::WithdrawList{});
+        note(leader, "withdraws");
+        if (chance_.permille(300)) return;
+        if (chance_.permille(500)) reached_ = some(reach_permille_);
+        step(leader, event::AnnounceList{view.token->epoch(), ++attempt});
+    }
+    if (leader.node->view().announced != attempt || (!healed_ && chance_.permille(50))) return;
     restart(leader, next);
     leader.own = next.id;
     has_changed_ = has_changed_ || (healed_ && next.members != present.members);

@@ -10,15 +10,16 @@
 
 namespace tanist::failover {
 
-// A bit of PolicyId::step: the leader of this epoch may make a list of voters. To a voter it is
-// only a higher step, so earlier versions and an authority keep it, too.
-constexpr uint32_t kAnnouncesList = 1u << 31;
+// Bits of PolicyId::step. With both, the leader of this epoch may make a list of voters. To a voter
+// that is only a higher step, so earlier versions and an authority keep it, too. Steps must grow,
+// so a withdrawal clears only the lowest bit.
+constexpr uint32_t kAnnouncesList = 1u << 31 | 1u;
 
 struct PolicyId {
     Epoch epoch;
     uint32_t step = 0;
     auto operator<=>(const PolicyId&) const = default;
-    bool announces_list() const { return (step & kAnnouncesList) != 0; }
+    bool announces_list() const { return (step & kAnnouncesList) == kAnnouncesList; }
 };
 
 struct Policy {
