@@ -78,6 +78,13 @@ void Leader::maintain_change() {
         weaker.k = static_cast<uint8_t>(std::min<size_t>(reachable().size(), policy_.k - 1u));
         return begin_storing(weaker, Change::storing_weaker);
     }
+    // The barrier must not wait for the k of an earlier list. With a lease, that list elects
+    // nobody.
+    if (change_ == Change::none && policy_.k > config_.sync_k && now_ < lease_until_) {
+        Policy configured = policy_;
+        configured.k = config_.sync_k;
+        return begin_storing(configured, Change::storing_weaker);
+    }
     switch (change_) {
         case Change::none:
             // An announcement, or its withdrawal. With a rival it stands for that list, too.
@@ -107,7 +114,6 @@ void Leader::maintain_strength() {
         act(action::AppendBarrier{});
         return;
     }
-    if (policy_.k > configured.k) return begin_storing(configured, Change::storing_weaker);
     // An earlier epoch may have stored a weaker policy, also at a voter that is not in the token.
     // This epoch's barrier was committed under the configured one, which proves it.
     const bool differs = config_.on_unavailable == OnUnavailable::degrade || stored_.k != policy_.k;
