@@ -276,8 +276,8 @@ void Handover::maintain() {
     show_failed_change();
     await_successor();
     if (!pending_) return;
-    // The election under the new list may need the operator's order, too.
-    if (pending_->order && elections_.outrank_rival()) order_election(*pending_);
+    if (pending_->asked.kind == Kind::promote && elections_.outrank_rival())
+        await_election(*pending_);
     if (!elections_.host()) {
         // With automatic failover the host starts again, unless its files keep it from that.
         if (!elections_.manual() && boot_now() < pending_->give_up) return;

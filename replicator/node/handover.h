@@ -50,7 +50,6 @@ class Handover {
         Instant polls_at{0};      // switchover: when to ask the elected node; zero: not elected yet
         Instant began{0};
         Instant give_up{0};
-        std::optional<failover::OperatorCert> order;  // promote
 
         // A refusal that should pass. The sender may repeat the command after `wait`.
         Error not_yet(std::string why, Nanos wait = std::chrono::milliseconds(250)) {
@@ -76,7 +75,7 @@ class Handover {
     Status execute(PendingCommand& begun);  // the commands that need no vote
     Status ask_voters(PendingCommand& begun);
     Status begin_promotion(PendingCommand& begun);
-    void order_election(PendingCommand& command);
+    void await_election(PendingCommand& command);
     Status begin_switchover(PendingCommand& begun);
     Status begin_pause(PendingCommand& begun);
     Status begin_recovery(PendingCommand& begun);

@@ -414,14 +414,13 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     order.target = begun.node = elections_.host()->self();
     order.signed_unix_ns = unix_now_ns();
     order.nonce = random_u64() << 16 | failover::parts_of(plan.next).forced_nonce;
-    begun.order = elections_.host()->sign(order);
-    order_election(begun);
+    await_election(begun);
+    elections_.host()->post(failover::event::Promote{elections_.host()->sign(order)});
     return ok_status();
 }
 
-void Handover::order_election(PendingCommand& command) {
+void Handover::await_election(PendingCommand& command) {
     command.give_up = boot_now() + elections_.host()->view().order_patience + kElectionSlack;
-    elections_.host()->post(failover::event::Promote{*command.order});
 }
 
 }  // namespace tanist

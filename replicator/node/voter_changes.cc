@@ -236,6 +236,8 @@ bool Elections::outrank_rival() {
     Status listed = announce_list(next.id.epoch);
     if (listed) listed = adopt(next, self_);
     if (listed) own_ = next.id;
+    // The second election may need the operator's order, too, even if the command has timed out.
+    if (listed && view.token->order) host_->post(failover::event::Promote{*view.token->order});
     publish_outcome("the voters are not changed yet", listed);
     return listed.ok();
 }
