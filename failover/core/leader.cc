@@ -232,12 +232,11 @@ void Leader::set_gate() {
     Gate gate{GateState::closed, epoch(), Instant{0}};
     const Instant until{lease_until_.ns - timing_.guard.count()};
     if (now_ < until) without_lease_since_ = now_;
-    const bool awaits_list =
-        phase_ == LeaderPhase::open && may_have_rival_ && !mutant(Mutation::rival_opens);
-    if (phase_ == LeaderPhase::draining || awaits_list) {
+    const bool awaits_list = may_have_rival_ && !mutant(Mutation::rival_opens);
+    if (phase_ == LeaderPhase::draining) {
         gate.state = GateState::waiting;
     } else if (phase_ == LeaderPhase::open) {
-        gate.state = now_ < until                                 ? GateState::open
+        gate.state = now_ < until && !awaits_list                 ? GateState::open
                      : now_ - without_lease_since_ < kDemoteGrace ? GateState::waiting
                                                                   : GateState::closed;
         if (gate.state == GateState::open) gate.until = until;
