@@ -247,7 +247,13 @@ void Elections::change_voters_when_due() {
     attempt_change();
     // An announcement without a list would cost the next leader a second election. adopt() stops
     // the host before it writes, so a host that has announced has certainly made no list.
-    if (host_ && host_->view().announced != 0) host_->post(failover::event::WithdrawList{});
+    if (!host_ || host_->view().announced == 0 || host_->view().may_have_rival) return;
+    host_->post(failover::event::WithdrawList{});
+    // A pause that has waited for this thread would be refused while the withdrawal is being
+    // stored.
+    const Instant give_up = boot_now() + kHoldPatience;
+    while (host_->view().policy.id.announces_list() && boot_now() < give_up)
+        pause_for(kVoterChangePoll);
 }
 
 void Elections::attempt_change() {
