@@ -228,3 +228,17 @@ def a_stopped_primary_counts_on_no_restored_voter_when_it_removes_another(lab):
     assert 'too few voters' in str(lab.tanist('members', 'remove', a, lab.endpoint(c)))
     lab.kill(b)
     assert 'too few voters' in str(lab.tanist('members', 'remove', a, lab.endpoint(c)))
+
+
+@case
+def a_change_that_a_writer_has_prevented_costs_the_next_leader_no_second_election(lab):
+    state = lambda node: lab.must('status', node + '/x.db')['failover'] or {}
+    serve = lambda node: (os.makedirs(node, exist_ok=True), lab.serve(node, '--db', node + '/x.db', *role_of(node), *AUTOMATIC))
+    create('a/x.db'), lab.must('init', 'a/x.db'), [(serve(node), lab.add('a/x.db', node)) for node in 'bw'], serve('a')
+    a = eventually(lambda: next((node for node in 'ab' if state(node).get('gate') == 'open'), None))
+    b, path = 'ab'.replace(a, ''), a + '/x.db'
+    (db := lab.connect(path)).execute('BEGIN IMMEDIATE'), serve('v'), lab.add(path, 'v')
+    eventually(lambda: 'write lock' in str(lab.must('status', path)))
+    remove(lab, path, 'v'), eventually(lambda: 'not changed yet' not in str(lab.must('status', path))), db.execute('ROLLBACK')
+    lab.must('switchover', path, '--to', lab.endpoint(b))
+    assert '.2, 3 voters' not in open(b + '.log').read()

@@ -455,3 +455,35 @@ TEST_CASE("node: a voter does not wait for the leader of a token from before its
     const VoteAsk ask{terms_of(old.config, 5, 2, {}), true, {}, {}};
     CHECK(find_message<PreGrant>(node.step(event::Received{key_of(2), ask}, old.now)));
 }
+
+TEST_CASE_FIXTURE(Three, "node: an announcement from before a withdrawal permits no list") {
+    const Epoch epoch = node(old).leader().epoch();
+    step(old, event::AnnounceList{epoch, 1});
+    CHECK(node(old).view().announced == 1);
+    cut[other(old)] = cut[other(other(old))] = true;
+    step(old, event::WithdrawList{});
+    step(old, event::AnnounceList{epoch, 2});
+    CHECK(node(old).view().announced == 0);
+    cut.clear();
+    run(1s);
+    CHECK(node(old).view().announced == 2);
+}
+
+TEST_CASE_FIXTURE(Three, "node: a leader with a rival closes its gate without a lease") {
+    step(old, event::AnnounceList{node(old).leader().epoch(), 1});
+    cut[old] = true;
+    run(6s);
+    const int next = primary();
+    CHECK(node(next).view().gate.state == GateState::waiting);
+    cut[3 - old - next] = true;
+    run(6s);
+    CHECK(node(next).view().gate.state == GateState::closed);
+}
+
+TEST_CASE_FIXTURE(Three, "node: a barrier does not wait for the higher k of an earlier list") {
+    const Epoch epoch = node(old).leader().epoch();
+    send_to(old, other(old), PolicyStore{epoch, Policy{{epoch, 9}, 2}});
+    cut[old] = true;
+    run(6s);
+    CHECK(is_open(primary()));
+}
