@@ -237,7 +237,11 @@ bool Elections::outrank_rival() {
     if (listed) listed = adopt(next, self_);
     if (listed) own_ = next.id;
     // The second election may need the operator's order, too, even if the command has timed out.
-    if (listed && view.token->order) host_->post(failover::event::Promote{*view.token->order});
+    // After the lease, another leader may have commits whose loss no operator has accepted.
+    const std::optional<failover::OperatorCert>& order = view.token->order;
+    if (listed && host_ && order &&
+        (order->kind == failover::VoteKind::ordered || boot_now() < view.lease_until))
+        host_->post(failover::event::Promote{*order});
     publish_outcome("the voters are not changed yet", listed);
     return listed.ok();
 }
