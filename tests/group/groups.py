@@ -25,7 +25,7 @@ PATIENCE = int(os.environ.get('TANIST_TEST_PATIENCE', 60))
 AUTOMATIC = ('--failover', 'automatic')
 ROLLED_BACK, UNCONFIRMED = 21514, 21770
 CLONE_NEWNS, MS_BIND, MS_REC, MS_SLAVE, MS_SHARED = 0x20000, 0x1000, 0x4000, 0x80000, 0x100000
-MNT_DETACH = 2
+CLONE_NEWNET, MNT_DETACH = 0x40000000, 2
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, (2).to_bytes(4, sys.byteorder)
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 LIBC = ctypes.CDLL(None)
@@ -47,7 +47,9 @@ class Skipped(Exception):
 
 
 def enter_machine(node):
-    """From now on this process reads the boot id of the node's machine."""
+    """From now on this process reads the boot id of the node's machine, and is on its network."""
+    if os.path.exists(node + '.net'):
+        assert LIBC.setns(os.open(node + '.net', os.O_RDONLY), CLONE_NEWNET) == 0
     if os.path.exists(node + '.boot'):
         assert own_mounts()
         assert LIBC.mount(f'{node}.boot'.encode(), b'/proc/sys/kernel/random/boot_id', None, MS_BIND, None) == 0
@@ -63,7 +65,7 @@ def full_disk(node):
             except OSError as error:
                 assert error.errno == errno.ENOSPC
     yield
-    os.remove(node + '/filler')
+    pathlib.Path(node + '/filler').unlink(missing_ok=True)  # a power cut may have taken it
     os.fsync(directory := os.open(node, os.O_RDONLY))  # or a power cut brings it back
     os.close(directory)
 
@@ -211,6 +213,27 @@ class Groups(Lab):
         self.mount(node, '-o', 'loop,commit=600,noauto_da_alloc', node + '.disk')
         pathlib.Path(node + '.boot').write_text(str(uuid.uuid4()))
 
+    def own_networks(self, nodes):
+        """Each node gets the address 10.0.0.<its letter's code> on a bridge."""
+        for node in 'bridge', *nodes:
+            holder = self.spawn(['sleep', 'infinity'], 'holder.log', preexec_fn=lambda: LIBC.unshare(CLONE_NEWNET) and os.abort())
+            os.symlink(f'/proc/{holder.pid}/ns/net', node + '.net')
+            if node == 'bridge':
+                self.ip(node, 'link add all0 up type bridge')
+            else:
+                self.ip('bridge', f'link add to_{node} up master all0 type veth peer eth0 netns {holder.pid}')
+                self.ip(node, f'address add 10.0.0.{ord(node)}/24 dev eth0', 'link set eth0 up', 'link set lo up')
+
+    def ip(self, node, *commands):
+        subprocess.run(['nsenter', f'--net={node}.net', 'ip', '-batch', '-'], input='\n'.join(commands), text=True, check=True)
+
+    @contextlib.contextmanager
+    def cut_link(self, node, other):
+        """The node's packets to the other one vanish without an error."""
+        self.ip(node, f'neighbour replace 10.0.0.{ord(other)} dev eth0 lladdr 02:00:00:00:00:01')
+        yield
+        self.ip(node, f'neighbour flush 10.0.0.{ord(other)} dev eth0 nud all')
+
     def own_thin_machine(self, node):
         """The same, on a thin volume: see failing_writes()."""
         self.mount('pool', '-t', 'tmpfs', '-o', 'size=400m', 'tmpfs')
@@ -244,8 +267,8 @@ class Groups(Lab):
             subprocess.run(['umount', node], check=True)
             self.own_machine(node)
 
-    def spawn_on(self, node, words, log):
-        process = self.spawn(words, log, stdout=subprocess.PIPE, preexec_fn=lambda: enter_machine(node))
+    def spawn_on(self, node, words, log, stdout=subprocess.PIPE):
+        process = self.spawn(words, log, stdout=stdout, preexec_fn=lambda: enter_machine(node))
         process.node = node
         return process
 
