@@ -14,6 +14,9 @@
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
 //   with 0 each one does. The names are open (EMFILE), read, stat, fsync (EIO), statx (ENOMEM),
 //   and room for statvfs (ENOSYS). A new N counts anew.
+//   $TANIST_STEP_ENDS names a link to "N stop" or "N fail". A step is a sync that commits do not
+//   need. All processes count together, in the size of `<link>.count`. After the Nth step the
+//   process stops, or the sync reports EIO. `<link>.seen` then links to the synced path.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -75,6 +78,21 @@ int fail(int reason = EIO) {
     return -1;
 }
 
+int end_step(const std::string& path, int result) {
+    const char* order = std::getenv("TANIST_STEP_ENDS");
+    const std::string target = order == nullptr ? "" : target_of(order);
+    if (target.empty() || path.find("-tanist/log/") != std::string::npos ||
+        path.ends_with("-wal") || path.ends_with("/canary"))
+        return result;
+    const std::string link = order;
+    const int count = ::open((link + ".count").c_str(), O_WRONLY | O_APPEND | O_CREAT, 0600);
+    const bool is_nth =
+        ::write(count, ".", 1) == 1 && ::lseek(count, 0, SEEK_CUR) == std::stoi(target);
+    ::close(count);
+    if (!is_nth || ::symlink(path.c_str(), (link + ".seen").c_str()) != 0) return result;
+    return target.ends_with("stop") ? ::raise(SIGSTOP) : fail();
+}
+
 template <class Function>
 Function* real(Function*, const char* name) {
     return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
@@ -93,11 +111,12 @@ extern "C" int fdatasync(int fd) {
     while (is_log && hangs != nullptr && ::access(hangs, F_OK) == 0) ::usleep(1000);
     const char* order = std::getenv("TANIST_SYNC_FAILS");
     const bool fails = order != nullptr && is_log && ::unlink(order) == 0;
-    return fails ? fail() : real(fdatasync, "fdatasync")(fd);
+    return fails ? fail() : end_step(path_of(fd), real(fdatasync, "fdatasync")(fd));
 }
 
 extern "C" int fsync(int fd) {
-    return is_chosen("fsync:" + path_of(fd)) ? fail() : real(fsync, "fsync")(fd);
+    const std::string path = path_of(fd);
+    return is_chosen("fsync:" + path) ? fail() : end_step(path, real(fsync, "fsync")(fd));
 }
 
 extern "C" ssize_t pread64(int fd, void* out, size_t count, off_t offset) {
