@@ -170,15 +170,14 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
         std::lock_guard lock(mutex_);
         list_id_ = config.id;
     }
+    missing_.clear();  // after a failure below, revive() goes on with start()
     TANIST_TRY(remove_path(site_.layout.forgot_voters()));
     TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
-    if (TANIST_TRY(take_voting_key(site_.layout, config, self_))) key_changed_();
     const std::string what = "list " + std::to_string(config.id.epoch.value) + "." +
                              std::to_string(config.id.version) + ", " +
                              std::to_string(config.members.size()) + " voters";
     note(NoteLevel::info, "this node votes", {{"database", site_.layout.db}, {"voters", what}});
     audit_or_warn(site_.layout, {"tanistd", "voters", site_.layout.db, what});
-    missing_.clear();
     show_list_write(site_.layout, ok_status());
     return start();
 }
@@ -225,10 +224,14 @@ Status Elections::store_suspicion() {
 }
 
 Status Elections::start() {
-    if (role_.replica() && role_.replica()->had_all()) log_is_suspect_ = false;
-    if (log_is_suspect_) TANIST_TRY(store_suspicion());
     const failover::Config config = TANIST_TRY(config_of(list()));
     if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
+    if (!config.votes(self_)) {
+        const NodeKey key = TANIST_TRY(take_voting_key(site_.layout, config));
+        if (std::exchange(self_, key) != key) key_changed_();
+    }
+    if (role_.replica() && role_.replica()->had_all()) log_is_suspect_ = false;
+    if (log_is_suspect_) TANIST_TRY(store_suspicion());
     voters_ = voters_of(config, list_, voters_);
     return start_host();
 }

@@ -89,8 +89,7 @@ Status Node::open() {
     TANIST_TRY(role_.read_again());
     TANIST_TRY(load_or_create_identity(layout_.identity()));
     TANIST_TRY(prepare_member_list(layout_, options_.settings, role_.file().role));
-    TANIST_TRY(finish_key_change(layout_));
-    auto key = TANIST_TRY(load_or_create_identity(layout_.identity()));
+    const NodeKey key = TANIST_TRY(finish_key_change(layout_));
     control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
     control_->primary_heard_ns.store(0);  // this node may have been removed while it was down
     control_.set_notice(Topic::stop, "");

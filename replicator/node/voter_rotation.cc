@@ -48,27 +48,24 @@ Status keep_promise(const Layout& layout, const VoterList& before, const VoterLi
     return file_of_promise.write(*promise);
 }
 
-Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self) {
-    if (!path_exists(layout.next_identity())) return false;
-    auto present = TANIST_TRY(Identity::load(layout.identity()));
-    auto next = TANIST_TRY(Identity::load(layout.next_identity()));
-    if (voters.votes(present.key()) || !voters.votes(next.key())) return false;
-    TANIST_TRY(
-        amend_hard_state(layout, present.key(), {}, [&](auto& state) { state.node = next.key(); }));
-    TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
-    TANIST_TRY(sync_directory(layout.directory));
-    self = next.key();
-    audit_or_warn(layout, {"tanistd", "keys rotate", layout.db,
-                           "votes and signs with key " + to_string(self)});
-    return true;
+Result<NodeKey> take_voting_key(const Layout& layout, const failover::Config& voters) {
+    NodeKey key = TANIST_TRY(Identity::load(layout.identity())).key();
+    if (!voters.votes(key) && TANIST_TRY(is_there(layout.next_identity()))) {
+        const NodeKey next = TANIST_TRY(Identity::load(layout.next_identity())).key();
+        if (!voters.votes(next)) return key;
+        TANIST_TRY(amend_hard_state(layout, key, {}, [&](auto& state) { state.node = next; }));
+        TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
+        key = next;
+        audit_or_warn(layout, {"tanistd", "keys rotate", layout.db,
+                               "votes and signs with key " + to_string(key)});
+    }
+    TANIST_TRY(sync_directory(layout.directory));  // an earlier call may have failed here
+    return key;
 }
 
-Status finish_key_change(const Layout& layout) {
-    const Result<MemberList> list = read_member_list(layout);
-    const failover::Config config = TANIST_TRY(list ? config_of(*list) : list.error());
-    NodeKey self;
-    TANIST_TRY(take_voting_key(layout, config, self));
-    return ok_status();
+Result<NodeKey> finish_key_change(const Layout& layout) {
+    const MemberList list = TANIST_TRY(read_member_list(layout));
+    return take_voting_key(layout, TANIST_TRY(config_of(list)));
 }
 
 }  // namespace tanist

@@ -57,6 +57,19 @@ def a_voter_repeats_the_load_of_its_new_key(lab):
     fail_after_new_key(lab, 'b', '0 open:*/b/*/identity', *AUTOMATIC)
 
 
+@case
+def a_leader_repeats_the_sync_of_its_new_key(lab):
+    fail_after_new_key(lab, 'a', '1 fsync:*/a/.group-tanist', *AUTOMATIC)
+
+
+@case
+def a_voter_repeats_the_change_to_its_new_key(lab):
+    with rotation(lab, 'b', *AUTOMATIC) as rotate:
+        lab.must('pause', lab.leader()), rotate(), eventually(lambda: all(map(knows_rotation, 'abc')))
+        os.symlink('0 open:*/b/*/identity.next', 'fails'), lab.must('resume', lab.leader())
+        eventually(lambda: 'does not vote' in lab.problems('b')), recover()
+
+
 @contextlib.contextmanager
 def traced(lab, node, *options):
     """For calls that the failing disk lacks. strace counts the calls of each thread apart."""

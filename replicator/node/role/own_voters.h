@@ -43,10 +43,11 @@ Result<std::optional<failover::Config>> rotated_voters(const MemberList& list,
                                                        const failover::Config& now, uint64_t kept);
 // A promise to a leader whose key changed now counts for its new key.
 Status keep_promise(const Layout& layout, const VoterList& before, const VoterList& after);
-// If `list` has this node's announced key instead of the present one, uses the new key from now on,
-// and sets `self` to it. The caller must tell the network thread. Requires: `list` is on the disk.
-Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self);
-// Completes an interrupted key change, before anything is bound or opened.
-Status finish_key_change(const Layout& layout);
+// If `voters` has this node's announced key instead of the present one, uses the new key from now
+// on. Returns the key in use; the caller must tell the network thread of a new one. After a failure
+// the next call goes on. Requires: `voters` is on the disk.
+Result<NodeKey> take_voting_key(const Layout& layout, const failover::Config& voters);
+// The same for the stored voters, before anything is bound or opened.
+Result<NodeKey> finish_key_change(const Layout& layout);
 
 }  // namespace tanist
