@@ -128,6 +128,7 @@ Status JoinHandler::store(MemberList offered, const Followed& followed) {
     if (concerned && !first_keys && offered.voters != peer_auth_.list().voters) return ok_status();
     const Status written = write_member_list(peer_auth_.layout(), offered);
     show_list_write(peer_auth_.layout(), written);
+    write_failed_ = !written;
     if (!written) return written;
     note(NoteLevel::info, "member list", {{"version", std::to_string(offered.version)}});
     return peer_auth_.take_list(std::move(offered));
@@ -175,7 +176,8 @@ void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
     std::string why = !list           ? list.error().message
                       : *list == held ? ""
                                       : why_refused(incoming.caller, *list, followed);
-    if (why.empty() && (*list != held || !path_exists(peer_auth_.layout().members()))) {
+    if (why.empty() &&
+        (*list != held || write_failed_ || !path_exists(peer_auth_.layout().members()))) {
         if (Status taken = store(*list, followed); !taken) why = taken.error().message;
     }
     // A session ends a removal even with an earlier list, as that of a restored primary.
@@ -185,8 +187,9 @@ void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
             why = gone.error().message;
     }
     // Versions of different epochs cannot be compared.
-    send_message(peer_auth_.link(), incoming.from, envelope.session, Epoch{},
-                 MembersHave{list && list->epoch == held.epoch ? held.version : 0});
+    send_message(
+        peer_auth_.link(), incoming.from, envelope.session, Epoch{},
+        MembersHave{list && list->epoch == held.epoch && !write_failed_ ? held.version : 0});
     if (!why.empty()) peer_auth_.report("member list refused", why);
     if (!is_primary(incoming.caller, followed)) return;
     primary_ = incoming.from;

@@ -58,6 +58,8 @@ class JoinHandler {
     uint64_t session_ = 0;
     NodeKey announced_;
     Signature kept_by_all_;  // of the last list that came without kKeepOldKey
+    // The file may show that list, but a power cut could still take it.
+    bool write_failed_ = false;
     RateLimit polls_{500ms};
 };
 

@@ -58,6 +58,15 @@ def a_voter_repeats_the_load_of_its_new_key(lab):
 
 
 @case
+def a_replica_repeats_the_sync_of_a_member_list(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.cluster('abc')
+    os.symlink('0 fsync:*/b/.group-tanist', 'fails'), lab.must('members', 'remove', 'a', 'c')
+    eventually(lambda: 'member list is not stored' in lab.problems('b')), recover()
+    eventually(lambda: not lab.problems('b'))
+
+
+@case
 def a_leader_repeats_the_sync_of_its_new_key(lab):
     fail_after_new_key(lab, 'a', '1 fsync:*/a/.group-tanist', *AUTOMATIC)
 
