@@ -34,30 +34,33 @@ class PackedPages final : public PageSource {
     uint32_t db_pages() const override { return file_.pages; }
     Result<Pgno> page(uint32_t index, MutableBytes image) override {
         TANIST_TRY(pack_.read(file_, pages_[index], image));
+        hashes_.push_back(LastChanges::hash_of(pages_[index], image));
         return Pgno(pages_[index]);
     }
+    const std::vector<PageHash>& hashes() const { return hashes_; }  // of the pages that were read
 
   private:
     Pack& pack_;
     const PackedFile file_;
     const PageList pages_;
+    std::vector<PageHash> hashes_;
 };
 
 // A whole WAL with one commit.
-Result<Bytes> make_wal(Pack& pack, const PackedFile& packed, const PageList& pages) {
-    const uint32_t count = static_cast<uint32_t>(pages.size());
-    Bytes wal(wal_frame_offset(count + 1, packed.page_bytes));
+Result<Bytes> make_wal(PageSource& source) {
+    const uint32_t count = source.page_count();
+    Bytes wal(wal_frame_offset(count + 1, source.page_bytes()));
     const uint64_t random = random_u64();
     WalHeader header;
-    header.page_bytes = packed.page_bytes;
+    header.page_bytes = source.page_bytes();
     header.salt = {static_cast<uint32_t>(random >> 32), static_cast<uint32_t>(random)};
     WalChecksum sum = encode_wal_header(header, MutableBytes(wal).first(kWalHeaderBytes));
     for (uint32_t i = 0; i < count; ++i) {
-        const auto frame = MutableBytes(wal).subspan(wal_frame_offset(i + 1, packed.page_bytes));
-        const MutableBytes image = frame.subspan(kWalFrameHeaderBytes, packed.page_bytes);
-        TANIST_TRY(pack.read(packed, pages[i], image));
-        if (pages[i] == 1) set_replica_page_1(image);
-        encode_wal_frame_header(Pgno(pages[i]), i + 1 == count ? packed.pages : 0, header.salt,
+        const auto frame = MutableBytes(wal).subspan(wal_frame_offset(i + 1, source.page_bytes()));
+        const MutableBytes image = frame.subspan(kWalFrameHeaderBytes, source.page_bytes());
+        const Pgno pgno = TANIST_TRY(source.page(i, image));
+        if (pgno == Pgno(1)) set_replica_page_1(image);
+        encode_wal_frame_header(pgno, i + 1 == count ? source.db_pages() : 0, header.salt,
                                 header.big_endian_checksums, image, sum,
                                 frame.first(kWalFrameHeaderBytes));
     }
@@ -180,15 +183,8 @@ FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string
       layout_(layout),
       name_(name),
       path_(layout.path_of(name)),
-      known_(known),
-      doubted_(doubted),
-      has_other_writer_(known.has_other_writer) {}
-
-KnownFile FileCopy::known() const {
-    KnownFile known = known_;
-    known.has_other_writer = has_other_writer_;
-    return known;
-}
+      known_(std::move(known)),
+      doubted_(doubted) {}
 
 bool FileCopy::is_untouched() const {
     if (!handle_) return known_.marked && is_at_rest(path_, known_.place);
@@ -220,7 +216,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     }
     if (wal_backlog_bytes() > bytes_max) return false;
     close();
-    // The stamp of the repair could cover the rest of a `cp`.
+    // The stamp of the repair could cover the rest of a copy.
     if (boot_now() < awaits_copy_until_ && is_being_written(path_)) return written_by_other(path_);
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
@@ -298,6 +294,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     }
     // After a checkpoint or a recovery, the wal-index cannot show that the file was restored, too.
     const bool was_written = known_.place.stamp != view.place().stamp;
+    if (was_written) known_.last_changes = {};
     const PageList suspects = TANIST_TRY(
         suspect_pages(view, pack, packed, was_written ? KnownFile{} : known_, packed.pages));
     const bool saves = doubted_ || known_.life != packed.life;
@@ -323,7 +320,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     FilePlace place = view.place();
     if (!*viewed) TANIST_TRY(view.set_mark(true, place));
     if (is_equal) {
-        known_ = {packed.tag, place, true, packed.life};
+        record_state(packed, place);
         return true;
     }
     if (known_.tag == packed.tag) {
@@ -355,7 +352,8 @@ Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const 
     if (!avoids_connection_ || handle_ || pages.empty() ||
         pages.size() > kClosedWriteBytesMax / packed.page_bytes)
         return false;
-    const Bytes frames = TANIST_TRY(make_wal(pack, packed, pages));
+    PackedPages source(pack, packed, pages);
+    const Bytes frames = TANIST_TRY(make_wal(source));
     Result<File> file = File::open_unchecked(path_, File::Mode::write);
     if (!file || !try_lock(*file, kDatabaseLocks, LockKind::exclusive) || !is_untouched())
         return false;
@@ -375,15 +373,34 @@ Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const 
     if (resizes) TANIST_TRY(file->truncate(bytes));
     if (needs_wal) TANIST_TRY(remove_path(path_ + "-wal"));
     TANIST_TRY(record_closed(packed));
+    TANIST_TRY(record_changes(pack, packed, source.hashes()));
+    check_content(packed.page_bytes, [&](auto... page) { return file->read_at(page...); });
     return true;
 }
 
 // The file has the pack's state, and no WAL.
 Status FileCopy::record_closed(const PackedFile& packed) {
-    const FileStamp stamp = TANIST_TRY(age(path_));
-    known_ = {.tag = packed.tag, .place = {}, .marked = true, .life = packed.life};
-    known_.place.stamp = stamp;
-    known_.place.stamp_counts = true;
+    FilePlace place;
+    place.stamp = TANIST_TRY(age(path_));
+    place.stamp_counts = true;
+    record_state(packed, place);
+    return ok_status();
+}
+
+void FileCopy::record_state(const PackedFile& packed, const FilePlace& place) {
+    known_.tag = packed.tag;
+    known_.place = place;
+    known_.marked = true;
+    known_.life = packed.life;
+}
+
+// The pages of a repair may be old, so the pack's last changes follow them.
+Status FileCopy::record_changes(Pack& pack, const PackedFile& packed,
+                                const std::vector<PageHash>& pages) {
+    LastChanges& last = known_.last_changes;
+    const bool recalls = last.empty();
+    last.record(pages, packed.pages);
+    if (recalls) last.record(TANIST_TRY(pack.hash_last_changes(packed)), packed.pages);
     return ok_status();
 }
 
@@ -403,8 +420,9 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
         if (stamp != compared) return written_by_other(path_);
         wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);
+        page_bytes_ = packed.page_bytes;
         truncation_ = std::move(truncation);
-        if (stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
+        if (stamp != known_.place.stamp) record_state({.life = packed.life}, {});
         known_.place.stamp = stamp;
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
@@ -413,9 +431,10 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
     known_.tag = packed.tag;
     known_.marked = known_.place.stamp_counts = true;
     TANIST_TRY(record_wal());
-    if (has_other_writer_ || known_.place.wal.max_frame >= known_.place.backfilled +
-                                                               kWriteBackFrames +
-                                                               packed.id % kWriteBackFrames)
+    TANIST_TRY(record_changes(pack, packed, source.hashes()));
+    if (known_.has_other_writer || known_.place.wal.max_frame >= known_.place.backfilled +
+                                                                     kWriteBackFrames +
+                                                                     packed.id % kWriteBackFrames)
         write_back(bytes_max);
     return ok_status();
 }
@@ -433,16 +452,19 @@ Status FileCopy::record_wal() {
     return ok_status();
 }
 
-// The new stamp would also cover a `cp` during the checkpoint.
-void FileCopy::record_checkpoint() {
-    if (const Result<FileStamp> stamp = age(path_)) known_.place.stamp = *stamp;
-    record_truncation();
-}
-
-void FileCopy::record_truncation() {
-    if (!truncation_.take()) return;
+// The stamp after this node's own write also covers a copy at the same time. So call this after
+// that stamp was taken.
+void FileCopy::check_content(uint32_t page_bytes, const LastChanges::Read& read) {
+    const bool is_written_back = known_.place.backfilled == known_.place.wal.max_frame;
+    const PageList lacking = known_.last_changes.find_lacking(is_written_back, page_bytes, read);
+    if (is_written_back) known_.last_changes.record_write_back();
+    if (!truncation_.take() && lacking.empty()) return;
     known_.place.stamp.changed_ns = 0;  // equals no file's stamp
     awaits_copy_until_ = boot_now() + kCopyPatience;
+}
+
+void FileCopy::check_open_content() {
+    check_content(page_bytes_, [&](auto... page) { return handle_->read_db(page...); });
 }
 
 bool FileCopy::waits_for_readers(Nanos longest, uint64_t bytes_max) {
@@ -482,7 +504,11 @@ bool FileCopy::write_back(uint64_t bytes_max) {
         if (bytes == 0 || bytes > bytes_max) return false;
     }
     const auto done = handle_->checkpoint_passive();
-    if (done || done.error().code == Errc::no_space) record_checkpoint();
+    if (done || done.error().code == Errc::no_space) {
+        if (const Result<FileStamp> stamp = age(path_)) place.stamp = *stamp;
+        if (const auto info = handle_->checkpoint_info()) place.backfilled = info->backfilled;
+        check_open_content();
+    }
     if (!done) {
         write_back_failed_at_ = boot_now();
         return false;
@@ -499,9 +525,9 @@ void FileCopy::close() {
     if (!handle_) return;
     write_back(UINT64_MAX);
     const Result<FileStamp> stamp = stamp_of(path_);
-    has_other_writer_ |= stamp && stamp->modified_ns != known_.place.stamp.modified_ns;
+    known_.has_other_writer |= stamp && stamp->modified_ns != known_.place.stamp.modified_ns;
+    check_open_content();
     handle_.reset();
-    record_truncation();
     truncation_ = {};
     // SQLite leaves the WAL of a replaced file, and would play it into the new one.
     if (stamp && stamp->inode != known_.place.stamp.inode) static_cast<void>(remove_wal_of(path_));

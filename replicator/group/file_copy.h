@@ -41,7 +41,7 @@ class FileCopy {
     Result<bool> has_pages(Pack& pack, const PackedFile& packed, const PageList& pages);
     // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
-    KnownFile known() const;
+    const KnownFile& known() const { return known_; }
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
     // True: update() should wait, so that the WAL can restart. Ask again soon.
@@ -66,8 +66,10 @@ class FileCopy {
     Result<bool> write_closed(Pack& pack, const PackedFile& packed, const PageList& pages);
     uint64_t bytes_to_write_back();
     Status record_wal();
-    void record_checkpoint();
-    void record_truncation();
+    Status record_changes(Pack& pack, const PackedFile& packed, const std::vector<PageHash>& pages);
+    void record_state(const PackedFile& packed, const FilePlace& place);
+    void check_content(uint32_t page_bytes, const LastChanges::Read& read);
+    void check_open_content();
     Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
     Result<bool> remove(Pack& pack, uint64_t bytes_max);
@@ -80,17 +82,15 @@ class FileCopy {
     const std::string path_;
     KnownFile known_;
     bool doubted_;
-    // Another program has written the open file, probably by a checkpoint. That costs a comparison
-    // of all pages. So each commit is written back at once, and the next checkpoint writes nothing.
-    bool has_other_writer_;
     bool did_not_fit_ = false;  // the last create() has filled the disk
     bool avoids_connection_ = false;
     RestartWait restart_wait_;
     Instant write_back_failed_at_;
     Instant awaits_copy_until_;
     std::unique_ptr<SqliteHandle> handle_;
+    uint32_t page_bytes_ = 0;     // of the file that `handle_` has open
     WalInodes wal_inodes_{};      // of the -wal and -shm that `handle_` has open
-    TruncationWatch truncation_;  // of the file that `handle_` has open
+    TruncationWatch truncation_;  // of that file
 };
 
 }  // namespace tanist

@@ -90,6 +90,8 @@ class FileView {
     Status read_stored(uint32_t pgno, MutableBytes image) { return read_after(0, pgno, image); }
     // Ignores the WAL. Returns the number of bytes that the file has.
     Result<size_t> read_in_file(uint32_t pgno, MutableBytes image);
+    // The same, but check() does not cover it. So the bytes may be of a later state.
+    Result<size_t> peek(uint64_t at, MutableBytes out) const { return file_.read_at(at, out); }
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
     // As given to commit_moved(); 0 from an earlier version. Nothing: the database was not moved.
     Result<std::optional<int64_t>> successor();

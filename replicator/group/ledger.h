@@ -20,8 +20,13 @@ struct KnownFile {
     int64_t tag = 0;  // 0: nothing is known
     FilePlace place;
     bool marked = false;
-    int64_t life = 0;               // see PackedFile
-    bool has_other_writer = false;  // see FileCopy; it is not saved
+    int64_t life = 0;  // see PackedFile
+    // The rest is not saved.
+    LastChanges last_changes{};
+    // Another program has written a replica's open file, probably by a checkpoint. That costs a
+    // comparison of all pages. So each commit is written back at once, and the next checkpoint
+    // writes nothing.
+    bool has_other_writer = false;
 };
 
 // Equals no tag of a pack, because those are odd.

@@ -29,6 +29,9 @@ constexpr std::string_view kPackSchema =
 constexpr int64_t kChangesKept = 65536;
 constexpr int64_t kChangesDroppedTogether = 256;
 constexpr size_t kListedPagesMax = 1u << 18;
+constexpr size_t kRecalledPagesMax = 4096;  // well beyond the usual length of a WAL
+constexpr size_t kRecalledOfChange = 4;
+constexpr size_t kRecalledInRow = 8;
 constexpr uint32_t kWriteBackEvery = 1000;  // frames
 
 // A staged page has the negative key.
@@ -294,21 +297,52 @@ Status Pack::read(const PackedFile& file, uint32_t pgno, MutableBytes image, Byt
     return *found ? ok_status() : damaged();
 }
 
+// Adds the pages of the file's last change, and gives `file` the tag and the change before. False:
+// the list of changes ends here.
+Result<bool> Pack::step_back(PackedFile& file, PageList& pages) {
+    const int64_t number = file.change;
+    TANIST_TRY(sql_.run("SELECT previous, old_tag, pages FROM changes WHERE number = ?", {number},
+                        [&](const SqlRow& row) {
+                            file.change = row.integer(0);
+                            file.tag = row.integer(1);
+                            for (ByteReader in(row.bytes(2)); in.left() >= 4;)
+                                pages.push_back(in.u32());
+                        }));
+    return file.change < number && file.tag != 0;
+}
+
 Result<std::optional<PageList>> Pack::changed_since(const PackedFile& file, int64_t tag) {
     PageList pages;
     for (PackedFile at = file; at.tag != tag;) {
-        const int64_t number = at.change;
-        TANIST_TRY(sql_.run("SELECT previous, old_tag, pages FROM changes WHERE number = ?",
-                            {number}, [&](const SqlRow& row) {
-                                at.change = row.integer(0);
-                                at.tag = row.integer(1);
-                                for (ByteReader in(row.bytes(2)); in.left() >= 4;)
-                                    pages.push_back(in.u32());
-                            }));
-        if (at.change >= number || at.tag == 0) return std::optional<PageList>();
+        if (!TANIST_TRY(step_back(at, pages))) return std::optional<PageList>();
     }
     normalize(pages, file.pages);
     return std::optional(std::move(pages));
+}
+
+// The WAL may have any number of the newest pages, so the distance between the chosen ones doubles.
+// If no change is listed, the first and the last page still tell most other files from this one.
+Result<std::vector<PageHash>> Pack::hash_last_changes(const PackedFile& file) {
+    PageList listed;
+    PackedFile at = file;
+    for (size_t pages = 0; pages < kRecalledPagesMax;) {
+        PageList changed;
+        if (!TANIST_TRY(step_back(at, changed))) break;
+        std::copy_n(changed.rbegin(), std::min(changed.size(), kRecalledOfChange),
+                    std::back_inserter(listed));
+        pages += 1 + changed.size();
+    }
+    listed.insert(listed.end(), {1, file.pages});
+    std::set<uint32_t> seen;
+    std::vector<PageHash> hashes;
+    Bytes image(file.page_bytes);
+    for (const uint32_t pgno : listed) {
+        if (pgno == 0 || pgno > file.pages || !seen.insert(pgno).second) continue;
+        if (seen.size() > kRecalledInRow && !std::has_single_bit(seen.size())) continue;
+        TANIST_TRY(read(file, pgno, image));
+        hashes.insert(hashes.begin(), LastChanges::hash_of(pgno, image));
+    }
+    return hashes;
 }
 
 Result<int64_t> Pack::count_changes(const std::string& name) {

@@ -21,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "replicator/apply/last_changes.h"
 #include "replicator/config/patterns.h"
 #include "replicator/group/background.h"
 #include "replicator/shm/control_block.h"
@@ -98,6 +99,8 @@ class Pack {
     Status read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base = nullptr);
     // The pages in which the file differs from its state `tag`. Nothing: they are not known.
     Result<std::optional<PageList>> changed_since(const PackedFile& file, int64_t tag);
+    // Some of the pages that have changed last. The newest page is the last.
+    Result<std::vector<PageHash>> hash_last_changes(const PackedFile& file);
     Result<int64_t> count_changes(const std::string& name);  // of those that are kept
     Result<int64_t> last_change();
     // The oldest changes are forgotten, so the first number may be higher than `number` + 1.
@@ -135,6 +138,7 @@ class Pack {
     Error damaged() const;
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
     Result<bool> get(int64_t key, MutableBytes image, Bytes* base);
+    Result<bool> step_back(PackedFile& file, PageList& pages);
     Status put(int64_t key, ByteView image);
     Result<std::vector<std::string>> select_names(const char* sql, uint64_t transactions);
     Result<int64_t> add_change(const Change& change, const PackedFile& before, ByteView pages);

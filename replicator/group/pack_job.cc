@@ -90,7 +90,37 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, con
                                std::back_inserter(job.suspects_));
         normalize(job.suspects_, view.pages());
     }
+    TANIST_TRY(job.check_content(pack, view, known));
     return job;
+}
+
+// A checkpoint explains another stamp, but may hide a copy.
+Status PackJob::check_content(Pack& pack, FileView& view, const KnownFile& known) {
+    if (known.tag == file_.tag) last_changes_ = known.last_changes;
+    if (last_changes_.empty())
+        last_changes_.record(TANIST_TRY(pack.hash_last_changes(file_)), file_.pages);
+    const FilePlace &then = known.place, &now = view.place();
+    const bool is_written_back =
+        then.wal.salt != now.wal.salt || now.backfilled >= then.wal.max_frame;
+    PageList lacking;
+    if (!then.stamp_counts || then.stamp != now.stamp || now.backfilled > then.backfilled) {
+        LastChanges unchanged = last_changes_;
+        unchanged.forget(suspects_, view.pages());
+        lacking = unchanged.find_lacking(is_written_back, file_.page_bytes,
+                                         [&](auto... page) { return view.peek(page...); });
+    }
+    if (is_written_back) last_changes_.record_write_back();
+    // The checkpoint may have skipped such a page, or a later one may have written it.
+    for (const uint32_t pgno : lacking) {
+        Bytes image(file_.page_bytes), packed(file_.page_bytes);
+        TANIST_TRY(view.read(pgno, image));
+        TANIST_TRY(pack.read(file_, pgno, packed));
+        is_overwritten_ |= !is_same_page(pgno, image, packed);
+    }
+    if (!is_overwritten_) return ok_status();
+    suspects_.clear();
+    add_range(suspects_, 0, view.pages());
+    return view.check();
 }
 
 bool PackJob::is_long() const {
@@ -101,6 +131,7 @@ Status PackJob::compare(Pack& pack, FileView& view) {
     Bytes image(file_.page_bytes);
     Bytes packed(file_.page_bytes);
     Bytes base;
+    std::vector<PageHash> hashes;
     const size_t end = std::min(suspects_.size(), compared_ + kStepBytes / file_.page_bytes);
     for (; compared_ < end; ++compared_) {
         const uint32_t pgno = suspects_[compared_];
@@ -121,7 +152,9 @@ Status PackJob::compare(Pack& pack, FileView& view) {
             }
         }
         keep(pgno, base, image);
+        if (!is_new_) hashes.push_back(LastChanges::hash_of(pgno, image));
     }
+    last_changes_.record(hashes, view.pages());
     return view.check();
 }
 

@@ -40,6 +40,9 @@ class PackJob {
     // The file has lost its WAL, or has changed without a write. The packed state may be the only
     // sound one. No step both finds this out and publishes.
     bool is_damaged() const { return is_damaged_; }
+    // The file lacks a packed change, although a checkpoint explains its stamp.
+    bool is_overwritten() const { return is_overwritten_; }
+    const LastChanges& last_changes() const { return last_changes_; }  // after the last step
     void take_for_other() { is_other_ = true; }
     void take_for_awaited() { is_awaited_ = true; }  // replicas may confirm the view's commits
     bool is_new() const { return is_new_; }
@@ -58,6 +61,7 @@ class PackJob {
     bool reads_page_1() const { return !suspects_.empty() && suspects_.front() == 1; }
 
   private:
+    Status check_content(Pack& pack, FileView& view, const KnownFile& known);
     Status compare(Pack& pack, FileView& view);
     void keep(uint32_t pgno, ByteView base, const Bytes& image);
     Status compare_schemas(Pack& pack, FileView& view);
@@ -71,6 +75,7 @@ class PackJob {
     int64_t replaced_ = 0;
     bool is_new_ = false;
     bool is_damaged_ = false;
+    bool is_overwritten_ = false;
     bool is_unwritten_ = false;
     bool is_touched_ = false;  // beside its WAL: by a foreign write, a checkpoint, chmod or touch
     bool is_other_ = false;
@@ -83,6 +88,7 @@ class PackJob {
     size_t steps_ = 0;
     size_t compared_ = 0;
     PageList changed_;
+    LastChanges last_changes_;
     // The changed pages that are not stored yet, by number.
     std::vector<std::pair<uint32_t, Bytes>> images_;
     std::vector<std::pair<uint32_t, Bytes>> patches_;

@@ -336,6 +336,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     Result<PackJob> job = PackJob::begin(*pack_, view, name, known, work.suspects);
     if (!job) return job.error();
     remember_loss(work, *job);
+    work.overwritten |= job->is_overwritten();
     std::optional<UsersOfRemovedWals> users;
     if (job->is_damaged() && !work.overwritten &&
         is_only_wal_removed(job->file(), view.path(), users)) {
@@ -361,6 +362,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         job = PackJob::begin(*pack_, view, name, known, work.suspects);
         if (!job) return job.error();
         remember_loss(work, *job);
+        work.overwritten |= job->is_overwritten();
     }
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
     if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
@@ -379,7 +381,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const PackJob job = std::move(*std::exchange(work.job, {}));
     const KnownFile before = ledger_.get(name);
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
-    ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life});
+    ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life,
+                       job.last_changes()});
     if (job.reads_page_1() || before.place.seen < started_) report_checksums(control_, view, name);
     if (!std::exchange(work.has_former_wal, false) && job.has_former_wal())
         report_former_wal(control_, name);

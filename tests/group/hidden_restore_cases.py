@@ -3,7 +3,7 @@ import shutil
 import signal
 
 from groups import *
-from sync_cases import A, B, set_up
+from sync_cases import A, B, set_up, start
 from window_cases import copy_over, end_equal
 
 
@@ -17,6 +17,11 @@ def paused(lab):
     lab.nodes['a'].send_signal(signal.SIGSTOP), os.waitpid(lab.nodes['a'].pid, os.WUNTRACED)
     yield
     lab.nodes['a'].send_signal(signal.SIGCONT)
+
+
+def write_over(path):
+    """Unlike cp, this does not truncate."""
+    subprocess.run(['dd', 'if=other', 'of=' + path, 'conv=notrunc', 'bs=1M', 'status=none'], check=True)
 
 
 def kill_program(lab):
