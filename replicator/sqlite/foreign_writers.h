@@ -32,6 +32,7 @@ bool is_other_file(const std::string& path, uint64_t inode);
 struct KnownWal {  // inodes
     uint64_t wal = 0;
     uint64_t index = 0;
+    bool has_frames = false;  // an empty -wal then cannot take its place
 };
 // refused: one of these files was removed, and later programs use another one.
 Status refuse_later_wal(const std::string& db, KnownWal ours);

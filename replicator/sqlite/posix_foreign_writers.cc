@@ -174,8 +174,9 @@ bool is_other_file(const std::string& path, uint64_t inode) {
 // A reader makes an empty WAL, too.
 Status refuse_later_wal(const std::string& db, KnownWal ours) {
     const bool has_index = is_other_file(db + "-shm", ours.index);
-    if (!has_index && (!is_other_file(db + "-wal", ours.wal) || is_missing_or_empty(db + "-wal")))
-        return ok_status();
+    const bool has_wal = is_other_file(db + "-wal", ours.wal) &&
+                         (ours.has_frames || !is_missing_or_empty(db + "-wal"));
+    if (!has_index && !has_wal) return ok_status();
     const std::string file = has_index ? "-shm" : "-wal";
     return refused("the " + file +
                    " was removed under a program, so later programs are not replicated; "

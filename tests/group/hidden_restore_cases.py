@@ -107,3 +107,11 @@ def no_switchover_leaves_the_commits_of_a_later_wal_behind(lab):
         copy_over(A), insert(db := stock(A).thing, 3)
     assert 'error' in lab.tanist('switchover', A)
     db.close(), shows(B, 1, 3)
+
+
+@case
+def no_switchover_undoes_a_restore_that_began_with_the_wal(lab):
+    with removed_under_the_engine(lab, '-wal'):
+        copy_over(A), failure(db := stock(A).thing, 'SELECT * FROM t')
+    assert '-wal was removed' in str(lab.tanist('switchover', A))
+    db.close(), shows(B, 1), end_equal()

@@ -398,7 +398,9 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    const KnownWal captured{.wal = site_.control->wal_inode, .index = site_.control->index_inode};
+    const KnownWal captured{.wal = site_.control->wal_inode,
+                            .index = site_.control->index_inode,
+                            .has_frames = site_.control.captured().frame != 0};
     if (!site_.layout.is_group()) TANIST_TRY(refuse_later_wal(site_.layout.db, captured));
     // The successor may be held or stopped by now, or have a failed disk, and no election follows.
     // The successor must sync and apply the whole log before the release, so a new record tests it.
