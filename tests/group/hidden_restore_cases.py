@@ -115,3 +115,19 @@ def no_switchover_undoes_a_restore_that_began_with_the_wal(lab):
         copy_over(A), failure(db := stock(A).thing, 'SELECT * FROM t')
     assert '-wal was removed' in str(lab.tanist('switchover', A))
     db.close(), shows(B, 1), end_equal()
+
+
+@case
+def a_recovery_and_a_checkpoint_hide_no_restore_from_the_next_engine(lab):
+    create_with_other(), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    lab.kill('a'), kill_program(lab), write_over(A), (db := stock(A).thing).execute('PRAGMA wal_checkpoint')
+    start(lab, 'a'), end_equal(), shows(B, 1, 2)
+
+
+@case
+def a_kill_of_all_in_the_engines_own_checkpoint_costs_no_sync(lab):
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        create(A, 1), set_up(lab)
+    lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), os.symlink(A, 'hangs'), kill_program(lab)
+    eventually(lambda: os.path.exists('hangs.seen')), lab.kill('a'), start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 3)
+    assert open('b.log').read().count('sync is installed') == 1

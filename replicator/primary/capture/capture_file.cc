@@ -87,6 +87,7 @@ void Capturer::State::see_file() {
 void Capturer::State::publish_file() const {
     ControlPrimaryFile& shown = control->primary_file;
     shown.modified_ns.store(0);
+    shown.engine_wrote.store(0);
     shown.wal_birth.store(wal_birth);
     shown.inode.store(db_inode);
     if (!file_seen) return;
@@ -113,7 +114,15 @@ Result<bool> Capturer::State::may_be_checkpointed(const WalExtent& since) {
     return wal_extent() != WalExtent{now->salt, now->max_frame, 0};
 }
 
-// The change since the last engine. A change that a checkpoint may explain counts as `none`.
+// People restore a file while no program has it open, and a recovery of the WAL follows. After a
+// boot, the published time may merely be old.
+bool Capturer::State::may_hide_restore(const WalExtent& since) const {
+    const std::optional<WalIndexHeader> now = read_wal_index_header(index);
+    return now && now->salt == since.salt && now->max_frame > 0 && !is_marked(now->change) &&
+           !options.after_boot && control->primary_file.engine_wrote == 0;
+}
+
+// The change since the last engine.
 FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
     const ControlPrimaryFile& shown = control->primary_file;
     const Result<FileStat> file = stat_path(handle.path());
@@ -127,7 +136,8 @@ FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
         if (shown.modified_ns == 0 || file->modified_ns == shown.modified_ns)
             return FileChange::none;
         const Result<bool> is_explained = may_be_checkpointed(then);
-        if (!is_explained || *is_explained) return FileChange::none;
+        if (!is_explained || *is_explained)
+            return may_hide_restore(then) ? FileChange::unknown : FileChange::none;
     }
     // A WAL that was written or copied since may belong to this file.
     const bool wal_is_older = wal.frames > 0 && wal.frames == end.frame &&
