@@ -131,3 +131,12 @@ def a_kill_of_all_in_the_engines_own_checkpoint_costs_no_sync(lab):
     lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), os.symlink(A, 'hangs'), kill_program(lab)
     eventually(lambda: os.path.exists('hangs.seen')), lab.kill('a'), start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 3)
     assert open('b.log').read().count('sync is installed') == 1
+
+
+@case
+def a_replica_follows_a_restored_file_that_lacks_what_was_written_back(lab):
+    create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    with paused(lab):
+        db.execute('PRAGMA wal_checkpoint'), copy_over(A), db.execute('INSERT INTO ballast VALUES(8)')
+    eventually(lambda: open('b.log').read().count('sync is installed') > 1)
+    eventually(lambda: db.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone()[0] == 0), shows(B, 1), end_equal()

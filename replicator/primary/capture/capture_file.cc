@@ -172,6 +172,7 @@ FileChange Capturer::State::compare_file() {
 void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     file_change = change;
     restored_at = at;
+    gap_after_wal.reset();
     change_is_synced = false;
     Bytes bytes;
     ByteWriter out(bytes);
@@ -203,7 +204,13 @@ void Capturer::State::resume_from_change() {
 
 // Call after a gap was appended. If this fails, the next start logs another one.
 void Capturer::State::forget_change() {
-    if (file_change != FileChange::unknown || !log.publish() || !log.sync()) return;
+    if (file_change != FileChange::unknown) return;
+    // A sync reads the frames that were written back, but a restored file may lack them.
+    const WalExtent wal = wal_extent().value_or(WalExtent{});
+    if (!gap_after_wal && wal.backfilled > 0) gap_after_wal = wal.salt;
+    if (gap_after_wal == wal.salt) return;
+    gap_after_wal.reset();
+    if (!log.publish() || !log.sync()) return;
     static_cast<void>(remove_path(Layout(handle.path()).changed()));
     file_change = FileChange::none;
 }
@@ -232,6 +239,10 @@ FileChange Capturer::State::check_file(bool in_use) {
         report_unrecorded(sync_file_and_name(Layout(handle.path()).changed()));
     file_checked_at = end;
     file_checked_ns = checked_ns;
+    if (file_change == FileChange::unknown && gap_after_wal.value_or(end.salt) != end.salt) {
+        gap_due = kFileChanged;
+        caught_up = false;
+    }
     if (file_change != FileChange::restored) return file_change;
     if (end != restored_at) file_change = FileChange::unknown;
     const bool program_reads_it = in_use && end.frames == 0 && found != FileChange::none;

@@ -227,6 +227,7 @@ struct Capturer::State {
     bool pages_have_mark = false;  // of the last write_pages(): page 1 is marked read-only
     bool change_is_synced = true;
     WalExtent restored_at;
+    std::optional<WalSalt> gap_after_wal;  // `file_change` needs another gap when this WAL ends
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> unchanged_stop;
     std::optional<CleanStop> found_stop;  // the note at the start, until it is written again
