@@ -3,6 +3,7 @@ import shutil
 import signal
 
 from groups import *
+from hidden_restore_cases import paused
 from sync_cases import A, B, set_up
 from window_cases import copy_over
 
@@ -215,3 +216,33 @@ def only_the_first_checkpoint_of_a_reader_costs_a_whole_comparison(lab):
         for mode in ['PASSIVE', 'TRUNCATE'] * 5:
             insert(db, 2), reader.executescript(f'SELECT * FROM t; PRAGMA wal_checkpoint({mode})')
     assert lab.bytes_read('b') - before < 70e6  # file and pack have 20 MB
+
+
+@case
+def a_chmod_on_a_replica_causes_no_checkpoint_for_each_commit(lab):
+    create(A, 1), lab.cluster(), (db := lab.waiting(A, 'applied:1'))
+    with stock(B) as reader:  # the daemon needs a connection
+        reader.execute('SELECT * FROM t').fetchall(), insert(db, 2), os.chmod(B, 0o644), insert(db, 3)
+        eventually(lambda: insert(db, 4) or values(B + '?immutable=1&ignored=') != values(B), 'only the WAL has a commit')
+
+
+@case
+def verify_finds_a_written_back_frame_that_a_recovery_would_bring_back(lab):
+    create(A, 1), shutil.copy(A, 'other'), lab.cluster()
+    lab.program(A, 'INSERT INTO t VALUES(2); PRAGMA wal_checkpoint'), lab.must('verify', 'a'), copy_over(A), shows(B, 1)
+    assert list(lab.must('verify', 'a')['files']['differing']) == ['x.db']
+
+
+@case
+def a_torn_read_of_the_wal_index_packs_no_half_of_a_commit(lab):
+    with lab.failing_disk(READS_TEAR='tears'):
+        create(A, 1), lab.cluster()
+    db, reader, daemon = stock(A).thing, stock(A).thing, lab.nodes['a']
+    count_changes = lambda: stock('b/.group').thing.execute('SELECT count(*) FROM changes').fetchone()[0]
+    insert(db, 2), shows(B, 1, 2), lab.must('verify', 'a'), (before := count_changes())
+    with paused(lab):
+        db.executescript('BEGIN; INSERT INTO t VALUES(3); INSERT INTO ballast VALUES(3); COMMIT'), os.symlink(A + '-shm', 'tears')
+    os.waitpid(daemon.pid, os.WUNTRACED), os.remove('tears'), reader.executescript('BEGIN; SELECT * FROM t')
+    insert(db, 4), db.execute('PRAGMA wal_checkpoint'), daemon.send_signal(signal.SIGCONT)  # that skips the page of t
+    shows(B, 1, 2, 3, 4)
+    assert count_changes() == before + 1

@@ -8,6 +8,7 @@
 //   $TANIST_WRITES_HANG and $TANIST_REMOVALS_HANG do the same for pwrite64 and remove.
 //   SQLite calls pwrite64. $TANIST_OWN_WRITES_HANG is for pwrite, which Tanist calls.
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
+//   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
 //   With $TANIST_SYNCS_FAIL that fdatasync fails.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
@@ -31,6 +32,7 @@
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <string>
 
 namespace {
@@ -127,7 +129,15 @@ extern "C" ssize_t pread64(int fd, void* out, size_t count, off_t offset) {
 extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
     const std::string path = path_of(fd);
     if (is_ordered("TANIST_READS_FAIL", path) || is_chosen("read:" + path)) return fail();
-    return pread64(fd, out, count, offset);
+    constexpr size_t kIndexHeadersBytes = 96;
+    if (count <= kIndexHeadersBytes || !is_ordered("TANIST_READS_TEAR", path))
+        return pread64(fd, out, count, offset);
+    std::array<char, kIndexHeadersBytes> early;
+    pread64(fd, early.data(), early.size(), offset);
+    ::raise(SIGSTOP);
+    const ssize_t bytes = pread64(fd, out, count, offset);
+    std::memcpy(out, early.data(), early.size());
+    return bytes;
 }
 
 extern "C" ssize_t pwrite64(int fd, const void* in, size_t count, off_t offset) {
