@@ -185,7 +185,6 @@ struct ControlPrimaryFile {
     std::atomic<uint64_t> counters;    // a hash of those in its header
     std::atomic<uint64_t> wal_birth;   // a hash of birth_of() its -wal
     std::atomic<uint32_t> salt1, salt2, backfilled;
-    std::atomic<uint32_t> engine_wrote;  // the engine has begun a checkpoint of its own since
 };
 
 // A LateFiles, under a sequence word. Each entry has a range of the file after kControlBytes for

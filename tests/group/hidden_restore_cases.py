@@ -125,6 +125,13 @@ def a_recovery_and_a_checkpoint_hide_no_restore_from_the_next_engine(lab):
 
 
 @case
+def an_older_file_with_a_page_of_the_wal_passes_for_no_checkpoint(lab):
+    create_with_other(), run('other', 'INSERT INTO t VALUES(2)'), os.utime('other', (1, 1)), set_up(lab)
+    lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), lab.kill('a'), kill_program(lab)
+    shutil.copy2('other', A), start(lab, 'a'), end_equal()
+
+
+@case
 def a_kill_of_all_in_the_engines_own_checkpoint_costs_no_sync(lab):
     with lab.failing_disk(SYNCS_HANG='hangs'):
         create(A, 1), set_up(lab)

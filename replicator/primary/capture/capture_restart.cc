@@ -286,7 +286,6 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     if (check_file(true) == FileChange::restored) return false;
     const EngineWritesBack shown(control);
     const Instant begun = boot_now();
-    control->primary_file.engine_wrote.store(1);
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
     if (!done && done.error().code != Errc::busy) return std::move(done).error();
     const uint32_t after = read_checkpoint_info(index).backfilled;

@@ -337,7 +337,7 @@ std::string Stage::note_reasons() {
             // the next commit, nothing proves that nobody else committed meanwhile.
             const bool emptied = line.find("WAL 0:0/") != std::string::npos ||
                                  line.find("after 0:0/") != std::string::npos;
-            // A checkpoint that no engine has seen before a recovery may hide a restore.
+            // A recovery and a checkpoint between two engines may hide a restore.
             const bool unseen = reason.find("past SQLite") != std::string::npos;
             const bool due = reason.find("the log begins here") != std::string::npos ||
                              !plan_.every_writer_has_extension() ||
