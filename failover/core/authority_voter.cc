@@ -195,7 +195,7 @@ AuthorityVoter::Request AuthorityVoter::next_write(bool needed) {
         request.replies.push_back(VoteGrant{next.promised, ask_->terms.nonce, grant});
         return request;
     }
-    next.base = std::max(next.base, leader_.committed());
+    next.base = std::max(next.base, leader_.shared_watermark());
     next.end = log_.end.position.lsn;
     keep_newer(next.policy, elected_under_);
     keep_newer(next.policy, voter_.hard_state().policy);

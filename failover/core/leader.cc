@@ -125,7 +125,7 @@ void Leader::renew() {
     if (config_.manual()) return;
     // L6: a node that cannot write its log must not keep its lease.
     if (disk_stalls()) return release_for_disk("the log's disk makes no progress");
-    send_to_others(Renew{epoch(), now_, log_.end.position, committed_, policy_});
+    send_to_others(Renew{epoch(), now_, log_.end.position, shared_watermark(), policy_});
 }
 
 void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {

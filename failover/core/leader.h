@@ -80,6 +80,9 @@ class Leader : NodePart {
     Epoch epoch() const { return active() ? epoch_ : Epoch(0); }
     const Policy& policy() const { return policy_; }
     Position committed() const { return committed_; }
+    // For witnesses, which elect no log that ends before it. A rival may remove this leader, and
+    // with it the only copy of its barrier.
+    Position shared_watermark() const { return may_have_rival_ ? Position{} : committed_; }
     Instant lease_until() const { return lease_until_; }
     const Gate& gate() const { return gate_; }
     // Sync members that acknowledged records in this epoch and were heard in the last three
