@@ -44,3 +44,34 @@ def a_rival_lists_new_key_gets_its_vote(lab):
 @case
 def a_rival_lists_new_key_gets_its_vote_from_a_degraded_primary(lab):
     return_with_a_key_of_a_rival_list(lab, 'abw', ack='durable:1', on_timeout='degrade', ack_timeout='1s')
+
+
+def need_a_forced_promotion(lab):
+    """Without a and c, only an order that accepts a loss elects b. Returns that command, too."""
+    a, b, c, d = die_with_a_list_without_d(lab)
+    with lab.failing_disk(REMOVALS_HANG='hang'):
+        lab.start(b), lab.start(d, '--nofailover=true')
+    eventually(lambda: all('no primary is known' in lab.problems(node) for node in (b, d, 'w')))
+    return b, c, ('promote', b, '--yes', '--force', '--accept-loss', '--assert-fenced', lab.endpoint(a))
+
+
+def outlast_the_lease(lab, node, command):
+    """The node stalls while it lists the voters again. Returns the command's answer."""
+    os.symlink(node + OWN + 'forgot-voters', 'hang')  # a node removes that file after each new list
+    answer = beside(lab.tanist, *command)
+    eventually(lambda: os.path.exists('hang.seen') and not state(lab, 'w')['promise_seconds']), os.remove('hang')
+    return answer.result()
+
+
+@case
+def a_rival_list_lets_an_order_accept_a_loss_again_within_the_lease(lab):
+    b, _, promote = need_a_forced_promotion(lab)
+    lab.must(*promote)
+    assert lab.leader() == b and '.2, 5 voters' in open(b + '.log').read()
+
+
+@case
+def a_rival_list_lets_no_order_accept_a_loss_after_the_lease(lab):
+    b, _, promote = need_a_forced_promotion(lab)
+    assert 'error' in outlast_the_lease(lab, b, promote) and state(lab, b)['gate'] == 'closed'
+    lab.must(*promote)
