@@ -191,6 +191,16 @@ std::string problem_of(const FailoverFacts& facts) {
     return why.empty() ? "" : "no automatic failover: " + why;
 }
 
+// How far a change of the voters has come, as this node knows it.
+const char* change_of(const FailoverFacts& facts) {
+    const failover::NodeView& view = facts.view;
+    const failover::ConfigId list = facts.list.config.id;
+    if (view.may_have_rival ||
+        (view.policy.id.announces_list() && view.policy.id.epoch > list.epoch))
+        return "announced";
+    return view.token && view.token->terms.config < list ? "listed" : "none";
+}
+
 Json voters_json(const FailoverFacts& facts) {
     Json voters = Json::array();
     for (const failover::Member& member : facts.list.config.members) {
@@ -268,6 +278,7 @@ std::string failover_status(const FailoverFacts& facts) {
         {"data_needed", data_needed(facts)},
         {"endpoint", facts.endpoint},
         {"config", std::to_string(config.id.epoch.value) + "." + std::to_string(config.id.version)},
+        {"change", change_of(facts)},
         {"voters", voters_json(facts)},
         {"authority", authority_json(facts)},
         {"refusals", refusals}};

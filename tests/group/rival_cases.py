@@ -75,3 +75,12 @@ def a_rival_list_lets_no_order_accept_a_loss_after_the_lease(lab):
     b, _, promote = need_a_forced_promotion(lab)
     assert 'error' in outlast_the_lease(lab, b, promote) and state(lab, b)['gate'] == 'closed'
     lab.must(*promote)
+
+
+@case
+def a_rival_list_and_its_second_election_are_in_the_status(lab):
+    says = lambda words: words in subprocess.run([lab.build + '/tanist', 'status', 'w'], capture_output=True, text=True).stdout
+    b, c, promote = need_a_forced_promotion(lab)
+    assert says('a change of the voters is announced')
+    outlast_the_lease(lab, b, promote), eventually(lambda: says('has elected nobody yet'))
+    lab.start(c), eventually(lambda: state(lab, 'w').get('change') == 'none')

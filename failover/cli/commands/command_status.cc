@@ -128,6 +128,15 @@ std::string render_failover(const Json& status) {
                                     : ", heard " + say_heard(voter, "heard_seconds_ago"));
     }
     out += render_authority(at(failover, "authority"));
+    if (text(failover, "change") == "announced") {
+        out +=
+            "\n  change     a change of the voters is announced; a later primary takes writes only "
+            "after a second election";
+    } else if (text(failover, "change") == "listed") {
+        out +=
+            "\n  change     the list of voters is new, and has elected nobody yet as far as this "
+            "node knows";
+    }
     if (real(failover, "withholds_seconds")) {
         out += "\n  withholds  its vote for " + say_time(failover, "withholds_seconds") +
                ": an earlier promise of this node may still bind it";
