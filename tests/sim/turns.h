@@ -2,12 +2,17 @@
 // A fault of these changes needs several leaders that are each cut off at the right step, which
 // the faults of World almost never do.
 //
-// Real: failover::Node and list_change.h. Modelled: shipping, the handing on of lists, and the
-// copies that a removal waits for. Disks are instant and lose nothing. There is no authority.
+// Each of these is in about a third of the runs: an authority, key rotations, releases, and
+// crashes.
 //
-//   M1 OnePrimary   no gate is open in an epoch after another gate was open in it, or in a later
-//   one M2 NoLoss       every elected log has all acknowledged commits, unless the group allows a
-//   loss M3 ChangesEnd   when all nodes reach each other, a leader changes the voters and commits
+// Real: failover::Node and list_change.h. Modelled: shipping, the handing on of lists, the change
+// of a key, and the daemon's choice of the next list. Disks are instant and lose nothing. The
+// authority may be late, silent or emptied, but never goes back. No operator promotes.
+//
+// - M0 OneHolder: an epoch has one token.
+// - M1 OnePrimary: no gate is open beside another one, or after that of a later epoch.
+// - M2 NoLoss: each leader has all acknowledged commits, unless the group allows a loss.
+// - M3 ChangesEnd: when all nodes reach each other, a leader changes the voters and commits.
 #pragma once
 
 #include "tests/sim/world.h"
