@@ -281,6 +281,8 @@ void Turns::check_gate(const Seat& seat, const Gate& gate) {
     if (gate.epoch < std::exchange(last_open_, gate.epoch)) fail("M1 OnePrimary");
     for (const Seat& other : seats_) {
         if (&other != &seat && now_ < other.leader().gate().until) fail("M1 OnePrimary");
+        const ConfigId theirs = other.list().id;
+        if (theirs > seat.list().id && theirs.epoch < gate.epoch) fail("M4 NoRival");
     }
     // An earlier leader may have committed since this one's election.
     if (seat.list().lag_max_on_failover == 0 && !seat.has(acknowledged_)) fail("M2 NoLoss");

@@ -13,6 +13,7 @@
 // - M1 OnePrimary: no gate is open beside another one, or after that of a later epoch.
 // - M2 NoLoss: each leader has all acknowledged commits, unless the group allows a loss.
 // - M3 ChangesEnd: when all nodes reach each other, a leader changes the voters and commits.
+// - M4 NoRival: a leader with an open gate has the newest of all lists from earlier epochs.
 #pragma once
 
 #include "tests/sim/world.h"
