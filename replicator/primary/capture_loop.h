@@ -106,6 +106,7 @@ class CaptureLoop {
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
     // refused: the file was restored under a program, and a commit would join the former WAL to it.
+    // Also if programs use a later -wal or -shm: they would miss that commit, or lose their own.
     Status refuse_former_wal();
     FileWatch& watch() { return watch_; }
     FileUse& file_use() { return file_use_; }

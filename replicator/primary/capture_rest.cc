@@ -492,6 +492,8 @@ Status CaptureLoop::refuse_former_wal() {
     const std::string& db = options_.layout.db;
     if (options_.layout.is_group()) return ok_status();
     const std::lock_guard lock(poll_mutex_);
+    const KnownWal captured{.wal = control_->wal_inode, .index = control_->index_inode};
+    if (capturer_) TANIST_TRY(refuse_later_wal(db, captured));
     if (!wal_is_ours() || is_missing_or_empty(db + "-wal")) return ok_status();
     const Result<FileStat> found = stat_path(db);
     const bool is_moved = moved_lock_.is_open() || (found && found->id() != file_lock_.id());

@@ -11,7 +11,6 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/shm/rules_in_force.h"
-#include "replicator/sqlite/foreign_writers.h"
 #include "replicator/status/advice.h"
 
 namespace tanist {
@@ -398,10 +397,7 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    const KnownWal captured{.wal = site_.control->wal_inode,
-                            .index = site_.control->index_inode,
-                            .has_frames = site_.control.captured().frame != 0};
-    if (!site_.layout.is_group()) TANIST_TRY(refuse_later_wal(site_.layout.db, captured));
+    TANIST_TRY(site_.check_wal_is_shared());
     // The successor may be held or stopped by now, or have a failed disk, and no election follows.
     // The successor must sync and apply the whole log before the release, so a new record tests it.
     if (!is_fenced() && !site_.host.epoch_guard().votes())
@@ -453,6 +449,10 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     }
     const bool hands_over = hold.has_value();
     if (!hands_over) {
+        if (const Status shared = site_.check_wal_is_shared(); !shared) {
+            role_.engine()->keep_open(false);  // it must leave the removed files
+            return shared;
+        }
         // The replica saves every file of a group that has more than the pack.
         static_cast<void>(role_.engine()->drain_files(kCapturePatience));
         hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
