@@ -29,6 +29,7 @@
 #include "replicator/os/owner.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/os/this_process/program.h"
+#include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/primary/last_close.h"
 #include "replicator/process/daemonize.h"
@@ -305,7 +306,8 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
     const bool ended_itself = node->finished(&reason);
     if (node->lost_its_directory())
         leave_moved_directory(reason, node->new_place(), options.stands_in);
-    const bool far = options.settings.failover.profile == FailoverSettings::Profile::wan;
+    const Result<MemberList> list = read_member_list(Layout(options.db_path));
+    const bool far = are_members_far(list ? *list : MemberList{}, options.settings);
     if (!ended_itself) node->hand_over(far ? kHandOverPatienceIfFar : kHandOverPatience);
     node->stop(kDrainPatience);
     note(NoteLevel::info, "stopped", {{"reason", ended_itself ? reason : "asked by a signal"}});

@@ -5,6 +5,7 @@
 
 #include "replicator/members/member_list.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/peer_auth.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {
@@ -13,12 +14,18 @@ namespace {
 // A primary's start waits this long for machines that are off. A connection takes one round trip.
 constexpr Nanos kPatience = 400ms;
 
-Nanos patience_of(const Settings& settings) {
-    const bool far = settings.failover.profile == FailoverSettings::Profile::wan;
-    return far ? kPollPatience : kPatience;
+Nanos patience_of(const MemberList& list, const Settings& settings) {
+    return are_members_far(list, settings) ? kPollPatience : kPatience;
 }
 
 }  // namespace
+
+bool are_members_far(const MemberList& list, const Settings& settings) {
+    const Result<failover::Config> voters = config_of(list);
+    return settings.failover.profile == FailoverSettings::Profile::wan ||
+           (voters &&
+            voters->timing.lease == failover::timing_of(failover::TimingProfile::wan).lease);
+}
 
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self, Furthest* furthest,
@@ -34,7 +41,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     std::optional<Superseded> highest;
     const bool is_urgent = !self.moved && self.role != Role::fenced;
     const auto answers =
-        poll_status(layout, settings, members, is_urgent ? patience_of(settings) : patience);
+        poll_status(layout, settings, members, is_urgent ? patience_of(list, settings) : patience);
     TANIST_TRY(check_asked(answers));
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
@@ -79,7 +86,7 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
     const MemberList list = TANIST_TRY(read_member_list(layout));
     const Member* own = list.node_of(self);
     if (own == nullptr || own->endpoint.empty()) return ok_status();
-    const auto answers = poll_status(layout, settings, {*own}, patience_of(settings));
+    const auto answers = poll_status(layout, settings, {*own}, patience_of(list, settings));
     if (answers[0].key != to_string(self)) return check_asked(answers);
     std::string why = layout.db + " is a copy of the member " + own->name + ", which runs at " +
                       own->endpoint + "; to use the copy, remove " + layout.directory;

@@ -28,6 +28,9 @@ struct Furthest {
     std::vector<PolledStatus> silent;  // members that may lead, and gave no status
 };
 
+// True if this node or its voters have failover_profile = "wan".
+bool are_members_far(const MemberList& list, const Settings& settings);
+
 // `patience` applies to a node that is fenced or moved. Errors: those of reading the member list.
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self, Furthest* furthest,

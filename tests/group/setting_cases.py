@@ -233,3 +233,10 @@ def a_switchover_warns_of_both_the_archive_and_the_degrade(lab):
     lab.kill('c'), lab.streams('a'), lab.must('degrade', 'a')
     warning = lab.must('switchover', 'a', '--to', 'b', '--dry-run')['warning']
     assert 'has no archive' in warning and 'the degrade ends' in warning
+
+
+@case
+def a_stop_waits_as_long_as_the_profile_of_the_voters_says(lab):
+    elect(lab, 'abw', 'async', failover_profile='wan'), lab.must('switchover', 'a'), lab.streams('b')
+    lab.kill(*'abw'), lab.start('b'), lab.stop('b')
+    assert 'the handover waits' in (said := open('b.log').read()) and 'none was ready in time' not in said
