@@ -129,7 +129,8 @@ struct MoveSide {
     uint64_t epoch = 0;
     std::optional<FileStamp> first = {};  // of the file, when the move first had it
     std::string ack = {};
-    AckRule rule = {};  // for the move: that of commits, but durable on replicas
+    uint32_t replicas = 0;  // of the group, when `rule` was chosen
+    AckRule rule = {};      // for the move: that of commits, but durable on replicas
 
     Status open() {
         Result<Control> opened = Control::open(file.group.control(), false, true);
@@ -139,13 +140,15 @@ struct MoveSide {
         follow_rule();
         return ok_status();
     }
-    // The group may get another rule during the move. A move that needed a replica still needs one.
+    // The group may get another rule or other replicas during the move. A move that needed a
+    // replica still needs one.
     void follow_rule() {
         const AckRule now = unpack_commit_policy(control->commit_policy.load()).rule;
-        if (to_string(now) == ack) return;
+        const uint32_t before = std::exchange(replicas, control->peers.load());
+        if (to_string(now) == ack && replicas == before) return;
         ack = to_string(now);
         const bool waited = std::exchange(rule, now).waits();
-        if (waited || rule.waits() || control->peers.load() > 0) make_durable();
+        if (waited || rule.waits() || replicas > 0) make_durable();
     }
     void make_durable() {
         if (!rule.waits()) rule.replicas = static_cast<uint16_t>(replicas_for_async(control));

@@ -260,3 +260,12 @@ def a_move_goes_on_beside_a_database_that_a_promotion_has_left_behind(lab):
         eventually(lambda: not failure(lab.connect('b/x.db'), 'INSERT INTO t VALUES(2)')), shows('a/x.db', 1, 2)
         lab.must('move', 'b/x.db', '--to', 'c'), shows('d/x.db', 1, 2)
         assert 'late.db takes no writes yet' in str(lab.tanist('move', 'b/late.db', '--to', 'c')['error'])
+
+
+@case
+def a_move_needs_a_replica_that_was_added_meanwhile(lab):
+    create('a/x.db', 1), lab.cluster('a'), lab.cluster('cd')
+    with waiting_move(lab) as mover:
+        mover.send_signal(signal.SIGSTOP), lab.add('a', 'b'), eventually(lambda: lab.must('status', 'a')['replicas'])
+        mover.send_signal(signal.SIGCONT)
+    assert f'too few replicas follow {lab.folder}/a' in open('move.log').read() and values('a/x.db') == [1]
