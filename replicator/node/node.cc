@@ -261,6 +261,7 @@ void Node::answer_status_asks() {
     if (role() == Role::replica) {
         const ArchiveSettings& archive = options_.settings.archive;
         status["lacks_archive"] = !archive.location && archive.command.empty();
+        status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())

@@ -199,6 +199,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
     into.lacks_archive = flag(json, "lacks_archive");
+    into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
     for (const Json& member : at(json, "members")) {
@@ -223,16 +224,26 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
     PolledStatus own;
     read_status(json_line(status), Epoch{}, own);
     std::string lacks;
-    // With automatic failover, the voters impose the rule on every primary.
-    if (!own.votes && own.ack.waits() && !said.ack.waits()) {
-        lacks = name + " does not enforce ack=" + to_string(own.ack) +
-                ", so a commit there may succeed without a replica; give it this node's ack and "
-                "on_timeout";
+    const auto add = [&](const std::string& what) {
+        lacks += (lacks.empty() ? "" : "; also, ") + name + what;
+    };
+    // With automatic failover, the voters impose their durable copies on every primary.
+    const uint64_t k = number(at(at(status, "failover"), "policy"), "configured_k");
+    const AckLevel level = k > 0 ? std::max(said.ack.level, AckLevel::durable) : said.ack.level;
+    const auto replicas = static_cast<uint32_t>(at(status, "replicas").size());
+    const uint64_t copies = std::max<uint64_t>(k, replicas_needed(said.ack, replicas));
+    if (level < own.ack.level || copies < replicas_needed(own.ack, replicas)) {
+        add(" does not enforce ack=" + to_string(own.ack) +
+            ", so a commit there may succeed with less; give it this node's ack and on_timeout");
     }
-    if (!at(status, "archive").is_object() || !said.lacks_archive) return lacks;
-    return lacks + (lacks.empty() ? "" : "; also, ") + name +
-           " has no archive, so nothing is archived while it leads; give it this node's archive "
-           "settings";
+    const std::string max_lag = text(at(status, "commit_rule"), "max_lag");
+    if (said.lacks_max_lag && !max_lag.empty() && max_lag != to_string(LagBound{}))
+        add(" has no max_lag, so its replicas may lag without a bound; give it this node's");
+    if (said.lacks_archive && at(status, "archive").is_object()) {
+        add(" has no archive, so nothing is archived while it leads; give it this node's archive "
+            "settings");
+    }
+    return lacks;
 }
 
 Status check_asked(std::span<const PolledStatus> answers) {

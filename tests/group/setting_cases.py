@@ -240,3 +240,17 @@ def a_stop_waits_as_long_as_the_profile_of_the_voters_says(lab):
     elect(lab, 'abw', 'async', failover_profile='wan'), lab.must('switchover', 'a'), lab.streams('b')
     lab.kill(*'abw'), lab.start('b'), lab.stop('b')
     assert 'the handover waits' in (said := open('b.log').read()) and 'none was ready in time' not in said
+
+
+@case
+def a_switchover_warns_of_fewer_copies_and_of_a_missing_max_lag(lab):
+    create(A), lab.cluster('abc', ack='durable:2', max_lag='10MB'), lab.set('b', ack='durable:1'), restart(lab, 'b'), lab.streams('a', 2)
+    warning = lab.must('switchover', 'a', '--to', 'b', '--dry-run')['warning']
+    assert 'ack=durable:2' in warning and 'no max_lag' in warning
+
+
+@case
+def a_switchover_warns_only_of_an_ack_that_the_voters_do_not_impose(lab):
+    elect(lab, 'abc', 'applied:1')
+    assert 'ack=applied:1' in lab.must('switchover', 'a', '--to', 'b')['warning']
+    assert 'warning' not in lab.must('switchover', 'b', '--to', 'c')
