@@ -433,6 +433,7 @@ Result<uint32_t> CaptureLoop::admit_reader() {
     attached_.wait_for(lock, kReaderPatience, [&] { return may_read() || stopping_.load(); });
     --readers_waiting_;
     if (!may_read()) {
+        if (stopping_.load()) return Error{Errc::busy, "the engine is stopping"};
         const std::string why = options_.layout.db + " is missing, or is being replaced";
         return Error{Errc::busy, problem_.empty() ? why : problem_};
     }

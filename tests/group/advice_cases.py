@@ -131,3 +131,12 @@ def a_candidate_that_cannot_store_its_token_advises_no_force(lab):
     said = lab.tanist('promote', B, '--yes')['error']['message']
     assert 'cannot store its vote' in said and '--force' not in said and '/token' in open('b.log').read(), said
     os.remove('fails'), lab.must('promote', B, '--yes')
+
+
+@case
+def a_stopping_primary_does_not_call_its_database_missing(lab):
+    create('a/x.db'), lab.cluster(), lab.start('c'), (capture := lab.thread('a', 'capture'))
+    lab.nodes['c'].send_signal(signal.SIGSTOP), lab.add('a', 'c'), lab.nodes['b'].send_signal(signal.SIGSTOP)
+    insert(lab.connect('a/x.db'), 1), lab.nodes['a'].terminate(), eventually(lambda: not capture.exists())
+    lab.nodes['c'].send_signal(signal.SIGCONT), lab.nodes['a'].wait()
+    assert 'is missing' not in open('a.log').read()
