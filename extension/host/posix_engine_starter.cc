@@ -165,7 +165,7 @@ int spawn_apart(SpawnTask task) {
 Error cannot_start(const Layout& layout, const std::string& why) {
     return Error{Errc::unreachable,
                  "no engine could be started for " + layout.db + ": " + why +
-                     "; commits go on and are shipped when one runs (`tanistd --engine --db " +
+                     "; no commit is shipped or confirmed until one runs (`tanistd --engine --db " +
                      layout.argument() + "`)"};
 }
 

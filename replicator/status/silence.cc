@@ -66,7 +66,7 @@ std::string why_silent(const Control& control, const Layout& layout, Role role) 
     if (role == Role::replica)
         return "the daemon, " + stands + "this replica stays as it is; " + remedy;
     return "the engine, " + stands +
-           "commits go on, nothing is shipped, and the WAL grows as long as this lasts; " + remedy +
+           "nothing is shipped or confirmed, and the WAL grows as long as this lasts; " + remedy +
            ", and when it ends, the next commit through the extension starts another";
 }
 

@@ -137,3 +137,10 @@ def max_lag_of_the_file_overrides_that_of_an_ended_engine(lab):
 def max_lag_as_a_time_holds_while_each_engine_fails_to_start(lab):
     outliving_its_engine(lab).close(), os.rename(DB + '-tanist/log', 'log'), pathlib.Path(DB + '-tanist/log').touch()
     is_braked(lab, '1s', lambda: lab.refusal('--db', DB))
+
+
+@case
+def a_failed_start_of_the_engine_promises_no_commits(lab):
+    single_pair(lab)
+    assert failure(lab.waiting(DB, timeout='100ms').execute('PRAGMA busy_timeout=0'), WRITE)
+    eventually(lambda: 'no commit is shipped or confirmed' in open(DB + '-tanist/engine.log').read())
