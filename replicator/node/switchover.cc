@@ -158,6 +158,11 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        "; start its tanistd with --listen");
     }
     if (!elections_.list().may_lead(target.key)) {
+        if (target.plain) {
+            return refused(target.name +
+                           " was added without a key, so the members with keys would not follow "
+                           "it; choose one of those");
+        }
         return refused(target.name +
                        "'s key may not lead this cluster; allow it: tanist members allow-lead " +
                        site_.layout.argument() + " " + target.name);

@@ -204,7 +204,8 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return Error{Errc::not_found, "no member is named " + command.node};
     if (!removes) {
         if (member->plain)
-            return refused(command.node + " is connected to without a key, so it needs no right");
+            return refused(command.node +
+                           " is connected to without a key, so it can have no right");
         member->rights = kPrimaryRights;
         return ok_status();
     }

@@ -219,3 +219,11 @@ def a_moved_primary_stays_fenced_if_only_a_removed_member_follows(lab):
     eventually(lambda: 'streaming' in [one['state'] for one in lab.must('status', 'd')['replicas']])
     lab.must('resume', 'd')  # the daemon checks its fence after each command
     assert 'may be the primary' in str(lab.tanist('unfence', 'd')) and is_read_only('d/x.db')
+
+
+@case
+def a_switchover_advises_no_right_for_a_member_without_a_key(lab):
+    lab.start('d'), (plain := lab.endpoint('d')), use_invitations(lab), create('a/x.db'), lab.must('init', 'a')
+    lab.start('b', '--curve', 'true'), lab.add('a', 'b'), lab.must('members', 'add', 'a', plain, '--name', 'd')
+    lab.start('a'), lab.streams('a', 2)
+    assert 'without a key' in lab.tanist('switchover', 'a', '--to', 'd')['error']['message']
