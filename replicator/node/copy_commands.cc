@@ -26,6 +26,17 @@ std::function<void(Result<std::string>)> answer_to(const Site& site, node_order:
     };
 }
 
+Result<Member> replica_to_resync(const Layout& layout, const std::string& name) {
+    MemberList list = TANIST_TRY(read_member_list(layout));
+    const NodeKey self = TANIST_TRY(Identity::load(layout.identity())).key();
+    const Member* named = list.named(name);
+    if (named != nullptr && named->holds(self))
+        return invalid(name + " is this primary, whose data a resync copies; name a replica");
+    if (named != nullptr && named->witness)
+        return invalid(name + " is a witness and holds no data; name a replica");
+    return find_member(list.others(self), name);
+}
+
 Json hold(const Site& site, const RunningRole& role, bool held) {
     if (role.replica() == nullptr) {
         return failure(
@@ -75,8 +86,7 @@ bool take_copy_command(const Site& site, const RunningRole& role, node_order::Co
     } else if (kind == Kind::verify) {
         role.engine()->verify(answer);
     } else {
-        const auto members = read_other_members(site.layout);
-        const auto member = members ? find_member(*members, command.asked.node) : members.error();
+        const Result<Member> member = replica_to_resync(site.layout, command.asked.node);
         member ? role.engine()->resync(member->endpoint, answer) : answer(member.error());
     }
     return true;

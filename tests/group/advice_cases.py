@@ -140,3 +140,10 @@ def a_stopping_primary_does_not_call_its_database_missing(lab):
     insert(lab.connect('a/x.db'), 1), lab.nodes['a'].terminate(), eventually(lambda: not capture.exists())
     lab.nodes['c'].send_signal(signal.SIGCONT), lab.nodes['a'].wait()
     assert 'is missing' not in open('a.log').read()
+
+
+@case
+def a_resync_says_why_a_member_is_no_replica(lab):
+    create('a/x.db'), lab.cluster('abw')
+    said = [str(lab.tanist('resync', 'a', lab.endpoint(node))) for node in 'aw']
+    assert 'is this primary' in said[0] and 'is a witness' in said[1], said
