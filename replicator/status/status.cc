@@ -362,6 +362,7 @@ void add_diverged(Json& json, const Layout& layout, Role role) {
     const auto saved = count_diverged(layout);
     if (!saved) add_notice(json, saved.error().message);
     if (saved) add("", true, *saved);
+    if (saved && *saved == 0) add_notice(json, describe_pack_tails(layout));
     for (const Json& member : at(json, "members"))
         add(text(member, "name"), false, others[text(member, "name")]);
     json["diverged"] = holders;

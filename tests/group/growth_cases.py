@@ -103,3 +103,11 @@ def a_tail_that_no_pack_turns_into_databases_raises_an_alarm(lab):
     lab.kill('a', 'c'), [os.remove('c/.group' + end) for end in ('', '-wal', '-shm')]
     lab.start('b'), lab.fail_over(), lab.start('c'), lab.must('hold', '--release', 'c')
     eventually(lambda: 'only in the log in diverged/' in lab.must('status', 'c')['alarm'])
+
+
+@case
+def the_tail_of_a_pack_is_in_the_status_until_its_drop(lab):
+    lose_two_databases(lab), lab.start('a'), lab.streams('b'), [lab.must('diverged', 'drop', path, '--yes') for path in ('a/x.db', 'a/y.db')]
+    assert 'diverged drop' in lab.must('status', 'a')['notice']
+    lab.must('diverged', 'drop', 'a', '--yes')
+    assert not lab.must('status', 'a')['notice']

@@ -56,6 +56,19 @@ Result<size_t> count_diverged(const Layout& layout) {
     return last.sets;
 }
 
+std::string describe_pack_tails(const Layout& layout) {
+    if (!layout.is_group()) return "";
+    const Result<std::vector<std::string>> names = list_directory(layout.diverged());
+    const auto is_tail = [&](const std::string& name) {
+        return has_commits(layout.diverged() + "/" + name);
+    };
+    if (!names || std::ranges::none_of(*names, is_tail)) return "";
+    return layout.diverged() +
+           " keeps records of the pack that a failover discarded; if you need none: tanist "
+           "diverged drop " +
+           layout.argument();
+}
+
 DivergedOfMembers read_diverged_of_members(const Layout& layout) {
     const Result<Bytes> bytes = read_file(layout.asks(), kDivergedNoteBytesMax);
     const Json json = bytes ? parse_json(as_text(*bytes)) : Json();

@@ -16,6 +16,8 @@ namespace tanist {
 Result<std::vector<std::string>> list_diverged(const Layout& layout);
 // The number of those paths. A group's folder is read again only after a change. Any thread.
 Result<size_t> count_diverged(const Layout& layout);
+// A notice if a group keeps a tail of its pack that has commits; otherwise "".
+std::string describe_pack_tails(const Layout& layout);
 
 using DivergedOfMembers = std::map<std::string, uint64_t>;  // by name; no value is zero
 
