@@ -370,6 +370,9 @@ void Elections::revive() {
     if (auto started = start(); !started) {
         note(NoteLevel::error, "elections", {{"reason", started.error().message}});
         show_voting(started);
+        // No election is coming here, and no token would tell of a successor.
+        site_.control->lease_deadline_ns.store(kLeaseOver);
+        site_.control->writers_wait.store(0);
     }
 }
 

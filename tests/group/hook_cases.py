@@ -1,5 +1,6 @@
 """The role ends at a stop, or while on_promote waits behind a slow hook."""
 from groups import *
+from voter_cases import voters
 
 TELL = 'echo $TANIST_EVENT >> {0}/told'
 WAIT = TELL + '; while [ -e {0}/slow ]; do sleep 0.05; done'
@@ -57,3 +58,13 @@ def a_voter_that_stops_without_a_handover_runs_on_fence(lab):
 def a_paused_voter_runs_no_hook_at_its_stop(lab):
     lead_with_hooks(lab), lab.must('pause', 'a'), lab.stop('a')
     assert told()[-1] == 'promote'
+
+
+@case
+def a_primary_whose_voter_cannot_start_runs_on_fence(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create('a/x.db'), lab.cluster('abc', *AUTOMATIC, '--on-fence', TELL.format(lab.folder), ack='durable:1')
+    eventually(lambda: all(voters(lab, node) == 3 for node in 'abc')), (a := lab.leader()), pathlib.Path('told').write_text('')
+    os.symlink(f'0 open:*/{a}/.group-tanist/promise', 'fails'), lab.start('w'), lab.add(a, 'w'), eventually(lambda: told() == ['fence'])
+    assert failure(lab.connect(a + '/x.db'), 'DELETE FROM t') & 0xff == sqlite3.SQLITE_READONLY
+    os.remove('fails'), eventually(lambda: voters(lab, 'w') == 4), lab.streams(lab.leader(), 2)
