@@ -78,34 +78,6 @@ Error written_by_other(const std::string& path) {
     return {Errc::busy, path + " is written by another program; end that program"};
 }
 
-Status copy_content(const File& in, File& out) {
-    Bytes part(kExtractBytes);
-    for (uint64_t at = 0;; at += part.size()) {
-        const size_t bytes = TANIST_TRY(in.read_at(at, part));
-        if (bytes == 0) return ok_status();
-        TANIST_TRY(out.write_at(at, ByteView(part).first(bytes)));
-    }
-}
-
-// A link cannot leave a file system. `from` may be absent.
-Status link_or_copy(const std::string& from, const std::string& to) {
-    std::error_code failed;
-    std::filesystem::create_hard_link(from, to, failed);
-    if (!failed) return sync_directory(directory_of(to));
-    const Result<File> in = File::open_unchecked(from, File::Mode::write);
-    if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
-    return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
-}
-
-// After a kill at any step, the database has its WAL beside it. The WAL also stays at `from`.
-Status move_with_wal(const std::string& from, const std::string& to) {
-    TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
-    if (rename_path(from, to)) return ok_status();
-    TANIST_TRY(link_or_copy(from, to));  // a copy removes the WAL of its name
-    if (!path_exists(to + "-wal")) TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
-    return remove_path(from);
-}
-
 Status write_again(const std::string& path) {
     File file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
     return file.write_again(UINT64_MAX);

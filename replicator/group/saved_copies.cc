@@ -1,6 +1,7 @@
 #include "replicator/group/saved_copies.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <utility>
 
@@ -11,6 +12,7 @@ namespace tanist {
 namespace {
 
 constexpr const char* kUnfinished = "-tanist-new";
+constexpr size_t kCopyStepBytes = 1u << 20;
 
 // The wall clock without the steps since the first call.
 int64_t unstepped_unix_ns() {
@@ -45,7 +47,34 @@ bool takes_more_than_is_free(const Layout& layout, const std::vector<std::string
     return free && *free < bytes;
 }
 
+Status copy_content(const File& in, File& out) {
+    Bytes part(kCopyStepBytes);
+    for (uint64_t at = 0;; at += part.size()) {
+        const size_t bytes = TANIST_TRY(in.read_at(at, part));
+        if (bytes == 0) return ok_status();
+        TANIST_TRY(out.write_at(at, ByteView(part).first(bytes)));
+    }
+}
+
+// A link cannot leave a file system. `from` may be absent.
+Status link_or_copy(const std::string& from, const std::string& to) {
+    std::error_code failed;
+    std::filesystem::create_hard_link(from, to, failed);
+    if (!failed) return sync_directory(directory_of(to));
+    const Result<File> in = File::open_unchecked(from, File::Mode::write);
+    if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
+    return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
+}
+
 }  // namespace
+
+Status move_with_wal(const std::string& from, const std::string& to) {
+    TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
+    if (rename_path(from, to)) return ok_status();
+    TANIST_TRY(link_or_copy(from, to));  // a copy removes the WAL of its name
+    if (!path_exists(to + "-wal")) TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
+    return remove_path(from);
+}
 
 std::string unfinished_path(const std::string& path) {
     return std::string(path).insert(path.rfind('/') + 1, ".") + kUnfinished;

@@ -15,6 +15,8 @@ namespace tanist {
 Status write_new_file(const std::string& path, bool synced,
                       const std::function<Status(File&)>& fill);
 std::string unfinished_path(const std::string& path);
+// After a kill at any step, the database has its WAL beside it. The WAL also stays at `from`.
+Status move_with_wal(const std::string& from, const std::string& to);
 
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
 Result<std::string> dated_path(const std::string& folder, const std::string& name);
