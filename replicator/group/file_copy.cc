@@ -74,6 +74,13 @@ bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
 }
 
+// A power cut may keep the size of a new file, and lose its bytes.
+bool has_lost_header(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    DatabaseHeader header;
+    return file && file->read_exactly_at(0, header) && header == DatabaseHeader{};
+}
+
 Error written_by_other(const std::string& path) {
     return {Errc::busy, path + " is written by another program; end that program"};
 }
@@ -258,7 +265,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
             return false;
         view.close();
         const bool was_ours =
-            !doubted_ && (viewed || (known_.tag != 0 && viewed.error().code == Errc::corrupt));
+            !doubted_ && (viewed || has_lost_header(path_) ||
+                          (known_.tag != 0 && viewed.error().code == Errc::corrupt));
         if (!is_absent)
             TANIST_TRY(set_aside(was_ours ? layout_.removed() : layout_.diverged_files()));
         TANIST_TRY(create(pack, packed));

@@ -125,6 +125,13 @@ def a_power_cut_of_all_nodes_loses_no_confirmed_commit(lab):
 
 
 @case
+def a_new_file_that_a_power_cut_has_zeroed_is_no_diverged_commit(lab):
+    create('a/x.db', 1), lab.cluster(), lab.kill('b')
+    pathlib.Path('b/x.db').write_bytes(bytes(os.path.getsize('b/x.db'))), lab.start('b'), shows('b/x.db', 1)
+    assert lab.saved('b') == []
+
+
+@case
 def a_replica_is_promoted_after_a_power_cut_and_survives_the_next(lab):
     lab.own_machine('b')
     for value, name in enumerate('xyz'):
