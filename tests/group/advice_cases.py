@@ -139,7 +139,7 @@ def a_stopping_primary_does_not_call_its_database_missing(lab):
     lab.nodes['c'].send_signal(signal.SIGSTOP), lab.add('a', 'c'), lab.nodes['b'].send_signal(signal.SIGSTOP)
     insert(lab.connect('a/x.db'), 1), lab.nodes['a'].terminate(), eventually(lambda: not capture.exists())
     lab.nodes['c'].send_signal(signal.SIGCONT), lab.nodes['a'].wait()
-    assert 'is missing' not in open('a.log').read()
+    assert 'the engine is stopping' in (said := open('a.log').read()) and 'is missing' not in said
 
 
 @case
