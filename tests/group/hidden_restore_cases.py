@@ -118,10 +118,10 @@ def no_switchover_undoes_a_restore_that_began_with_the_wal(lab):
 
 
 @case
-def a_recovery_and_a_checkpoint_hide_no_restore_from_the_next_engine(lab):
-    create_with_other(), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
-    lab.kill('a'), kill_program(lab), write_over(A), (db := stock(A).thing).execute('PRAGMA wal_checkpoint')
-    start(lab, 'a'), end_equal(), shows(B, 1, 2)
+def a_checkpoint_and_a_chmod_between_two_engines_cost_no_sync(lab):
+    create(A, 1), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2), lab.kill('a'), db.execute('PRAGMA wal_checkpoint')
+    eventually(lambda: os.chmod(A, 0o600) or os.stat(A).st_ctime_ns > os.stat(A).st_mtime_ns), start(lab, 'a'), insert(db, 3)
+    assert open('b.log').read().count('sync is installed') == 1
 
 
 @case

@@ -113,16 +113,7 @@ Result<bool> Capturer::State::may_be_checkpointed(const WalExtent& since) {
     return wal_extent() != WalExtent{now->salt, now->max_frame, 0};
 }
 
-// True if a program has recovered the WAL and written it back. So the database was closed since the
-// last engine, which is when people restore it. A pack has no such programs.
-bool Capturer::State::may_hide_restore(const WalExtent& since) const {
-    const std::optional<WalIndexHeader> now = read_wal_index_header(index);
-    if (!now || options.after_boot || Layout(handle.path()).is_group()) return false;
-    const bool is_recovered = is_marked(control.captured().change) && !is_marked(now->change);
-    return is_recovered && now->salt == since.salt && read_checkpoint_info(index).backfilled > 0;
-}
-
-// The change since the last engine.
+// The change since the last engine. A change that a checkpoint may explain counts as `none`.
 FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
     const ControlPrimaryFile& shown = control->primary_file;
     const Result<FileStat> file = stat_path(handle.path());
@@ -136,11 +127,11 @@ FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
         if (shown.modified_ns == 0 || file->modified_ns == shown.modified_ns)
             return FileChange::none;
         const Result<bool> is_explained = may_be_checkpointed(then);
-        // A checkpoint leaves both times equal, and `cp -p` does not.
+        // No checkpoint sets the time back, as `cp -p` of a backup does.
         const bool went_back =
-            wal.frames > 0 && !options.after_boot && file->modified_ns < file->changed_ns;
+            wal.frames > 0 && !options.after_boot && file->modified_ns < shown.modified_ns;
         if (!is_explained || *is_explained)
-            return went_back || may_hide_restore(then) ? FileChange::unknown : FileChange::none;
+            return went_back ? FileChange::unknown : FileChange::none;
     }
     // A WAL that was written or copied since may belong to this file.
     const bool wal_is_older = wal.frames > 0 && wal.frames == end.frame &&

@@ -96,7 +96,6 @@ struct Capturer::State {
     FileChange compare_with_published(const WalExtent& wal);
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();
-    bool may_hide_restore(const WalExtent& since) const;
     void forget_change();
     FileChange check_file(bool in_use);
 

@@ -337,11 +337,8 @@ std::string Stage::note_reasons() {
             // the next commit, nothing proves that nobody else committed meanwhile.
             const bool emptied = line.find("WAL 0:0/") != std::string::npos ||
                                  line.find("after 0:0/") != std::string::npos;
-            // A recovery and a checkpoint between two engines may hide a restore.
-            const bool unseen = reason.find("past SQLite") != std::string::npos;
             const bool due = reason.find("the log begins here") != std::string::npos ||
-                             !plan_.every_writer_has_extension() ||
-                             ((emptied || unseen) && !plan_.keeper);
+                             !plan_.every_writer_has_extension() || (emptied && !plan_.keeper);
             if (gap && !due) needless = line;
             // Numbers would make each reason a kind of its own.
             std::erase_if(reason, [](unsigned char c) { return std::isdigit(c) != 0; });
