@@ -147,3 +147,10 @@ def a_replica_follows_a_restored_file_that_lacks_what_was_written_back(lab):
         db.execute('PRAGMA wal_checkpoint'), copy_over(A), db.execute('INSERT INTO ballast VALUES(8)')
     eventually(lambda: open('b.log').read().count('sync is installed') > 1)
     eventually(lambda: db.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone()[0] == 0), shows(B, 1), end_equal()
+
+
+@case
+def a_touch_between_two_engines_rolls_no_commit_back(lab):
+    create(A, 1), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2), db.execute('PRAGMA wal_checkpoint')
+    lab.kill('a'), os.utime(A, (1, 1)), start(lab, 'a'), insert(db, 3), shows(B, 1, 2, 3)
+    assert open('a.log').read().count('past SQLite') == 1

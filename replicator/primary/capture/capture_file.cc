@@ -199,10 +199,7 @@ void Capturer::State::resume_from_change() {
 // Call after a gap was appended. If this fails, the next start logs another one.
 void Capturer::State::forget_change() {
     if (file_change != FileChange::unknown) return;
-    // A sync reads the frames that were written back, but a restored file may lack them.
-    const WalExtent wal = wal_extent().value_or(WalExtent{});
-    if (!gap_after_wal && wal.backfilled > 0) gap_after_wal = wal.salt;
-    if (gap_after_wal == wal.salt) return;
+    if (gap_after_wal == wal_extent().value_or(WalExtent{}).salt) return;
     gap_after_wal.reset();
     if (!log.publish() || !log.sync()) return;
     static_cast<void>(remove_path(Layout(handle.path()).changed()));
@@ -221,6 +218,8 @@ FileChange Capturer::State::check_file(bool in_use) {
             end != file_checked_at && !is_other_file(handle.path() + "-wal", wal_inode) &&
             options.overwrites->wal_is_newer(handle.path(), file_checked_ns, in_use);
         record_change(found, is_joined ? WalExtent{} : end);
+        // A sync reads the frames that were written back, but the restored file may lack them.
+        if (end.backfilled > 0) gap_after_wal = end.salt;
         if (end.frames > 0) control.set_notice(Topic::restore, kRestoredInUse);
         file_seen.reset();
     } else if (found == FileChange::unknown && file_change == FileChange::none) {
