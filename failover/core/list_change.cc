@@ -1,5 +1,7 @@
 #include "failover/core/list_change.h"
 
+#include <algorithm>
+
 #include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
@@ -21,6 +23,22 @@ Config step_towards(const Config& wanted, const NodeView& view, const Config& pr
     Config next = is_newest && present.id == own ? wanted : present;
     next.id = {view.token->epoch(), present.id.version + 1};
     return next;
+}
+
+bool can_elect_next(const NodeView& view, const Config& present, Config next,
+                    std::vector<NodeKey> answering) {
+    // Under a new key the leader is not the one that has degraded: see VoteKind::again.
+    if (!next.votes(view.token->leader())) next.sync_k = std::min(next.sync_k, view.policy.k);
+    const auto leaves = [&](const Member& voter) { return !next.votes(voter.node); };
+    const auto replaced = std::ranges::find_if(present.members, leaves);
+    for (Member& voter : next.members) {
+        if (present.votes(voter.node)) continue;
+        if (replaced == present.members.end())
+            answering.push_back(voter.node);
+        else
+            voter.node = replaced->node;
+    }
+    return can_elect(next, answering, view.suspect_voters);
 }
 
 bool needs_copies(const Config& present, const Config& next) {

@@ -18,6 +18,12 @@ bool may_change_list(const NodeView& view, const Config& present, bool adds_need
 Config step_towards(const Config& wanted, const NodeView& view, const Config& present,
                     ConfigId own);
 
+// True if the voters of `present` that are `answering` can elect a leader under `next`. An added
+// voter counts as answering. A new key counts as the key that it replaces.
+// Requires: `view` is a leader's, and the lists differ by one voter at most.
+bool can_elect_next(const NodeView& view, const Config& present, Config next,
+                    std::vector<NodeKey> answering);
+
 // True if an election under `next` may miss a commit of `present`. Then k replicas of `next` must
 // hold the whole log first.
 bool needs_copies(const Config& present, const Config& next);

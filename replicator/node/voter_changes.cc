@@ -287,23 +287,10 @@ void Elections::attempt_change() {
 // Each list begins with an election. If that fails, nobody takes writes. Operators often stop a
 // node just when they change the members, so this waits for the next renewals.
 bool Elections::will_elect(const failover::Config& now, const failover::Config& next) const {
-    // Under a new key this node is not the one that has degraded: see VoteKind::again.
-    failover::Config judged = next;
-    if (!next.votes(self_)) judged.sync_k = std::min(next.sync_k, host_->view().policy.k);
     const auto can_elect = [&](Instant since) {
+        // A voter reports a suspicion before it renews, so the view is read second.
         std::vector<NodeKey> present = host_->present_voters(since);
-        std::vector<NodeKey> suspects = host_->view().suspect_voters;
-        for (const NodeKey& voter : next.voters()) {
-            if (now.votes(voter)) continue;
-            const Member* member = list_.node_of(voter);
-            const bool rotates = member != nullptr && now.votes(member->old_key);
-            // A new voter has just answered.
-            if (!rotates || std::ranges::count(present, member->old_key) != 0)
-                present.push_back(voter);
-            if (rotates && std::ranges::count(suspects, member->old_key) != 0)
-                suspects.push_back(voter);
-        }
-        return failover::can_elect(judged, present, suspects);
+        return can_elect_next(host_->view(), now, next, std::move(present));
     };
     // After half a lease both sets are the same.
     for (const Instant began = boot_now(); can_elect(Instant()); pause_for(kVoterChangePoll)) {

@@ -414,23 +414,12 @@ bool Turns::has_copies(const Seat& leader, const Config& next) const {
     return std::ranges::count_if(next.members, has_log) > next.sync_k;
 }
 
-// As Elections::will_elect(). Safety must not depend on it, so it applies only if a voter may
-// never answer again under its listed key.
+// Safety must not depend on this check, so it applies only if a voter may never answer again under
+// its listed key.
 bool Turns::will_elect(const Seat& leader, const Config& next) const {
-    if (!rotates_) return true;
-    const std::vector<NodeKey> renewing = leader.leader().renewing(now_);
-    std::vector<NodeKey> present = next.voters();
-    std::erase_if(present, [&](const NodeKey& key) {
-        const Member* old = leader.list().find(key);
-        if (old == nullptr && next.members.size() == leader.list().members.size())
-            old = voter_at(leader.list(), seat_of(key));
-        return old != nullptr && old->node != leader.key() && !is_authority(key) &&
-               std::ranges::count(renewing, old->node) == 0;
-    });
-    Config judged = next;
-    if (!next.votes(leader.key()))
-        judged.sync_k = std::min(next.sync_k, leader.leader().policy().k);
-    return can_elect(judged, present);
+    std::vector<NodeKey> present = leader.leader().renewing(now_);
+    present.insert(present.end(), {leader.key(), new_voter(kAuthority).node});
+    return !rotates_ || can_elect_next(leader.node->view(), leader.list(), next, present);
 }
 
 void Turns::change(Seat& leader) {
