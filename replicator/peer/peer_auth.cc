@@ -180,14 +180,18 @@ bool PeerAuth::is_genuine(const Incoming& incoming, const Envelope& envelope, co
     return false;
 }
 
-// A member that sends a forbidden message raises an alarm. A stranger causes only a note.
+// A member that sends a forbidden message raises an alarm. A stranger causes only a note. A removed
+// node repeats its messages as long as it runs.
 void PeerAuth::report_denied(const Caller& caller, MessageType type, const char* why) {
-    if (!reports_.allows(boot_now())) return;
+    if (repeats_.allows(boot_now())) denials_.clear();
+    const std::string denial = who(caller) + why;
+    if (denials_.contains(denial) || !reports_.allows(boot_now())) return;
     if (caller.kind == Caller::Kind::member) {
         return raise_alarm(
             layout_, who(caller),
             std::string("refused ") + to_string(type) + " of " + who(caller) + ": " + why);
     }
+    denials_.insert(denial);
     note(NoteLevel::warning, "message denied",
          {{"who", who(caller)}, {"type", to_string(type)}, {"reason", why}});
 }

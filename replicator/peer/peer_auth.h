@@ -10,6 +10,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "failover/core/values/token.h"
@@ -115,6 +116,8 @@ class PeerAuth {
     std::map<NodeKey, NodeKey> first_keys_;  // of nodes that rotated since open()
     bool secured_ = false;
     RateLimit reports_{5s};
+    RateLimit repeats_{1h};
+    std::set<std::string> denials_;  // noted in this hour; reports_ bounds their number
 };
 
 }  // namespace tanist

@@ -227,3 +227,12 @@ def a_switchover_advises_no_right_for_a_member_without_a_key(lab):
     lab.start('b', '--curve', 'true'), lab.add('a', 'b'), lab.must('members', 'add', 'a', plain, '--name', 'd')
     lab.start('a'), lab.streams('a', 2)
     assert 'without a key' in lab.tanist('switchover', 'a', '--to', 'd')['error']['message']
+
+
+@case
+def a_removed_voter_that_runs_is_noted_once_for_each_reason(lab):
+    denials = lambda: re.findall('message denied (who=".*") type=.* (reason=.*)', open('b.log').read())
+    keyed_cluster(lab, 'abcd', *AUTOMATIC, priority=1), eventually(lambda: all(lab.must('status', one)['failover'] for one in 'bcd'))
+    lab.must('members', 'remove', lab.leader(), 'd'), eventually(lambda: len(denials()) >= 2)
+    eventually(lambda: lab.tanist('status', lab.endpoint('b').replace('tcp://', f'tanist://{key(lab, "b")}@')) and len(denials()) >= 3)
+    assert len(set(denials())) == len(denials())
