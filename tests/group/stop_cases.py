@@ -91,3 +91,14 @@ def a_signal_ends_a_daemon_that_is_process_1_during_its_set_up(lab):
         outer = lab.spawn(['unshare', '--pid', '--kill-child', lab.build + '/tanistd', '--db', 'a/x.db', '--listen', lab.endpoint('a')], 'a.log')
     eventually(hangs), os.kill(int(open(f'/proc/{outer.pid}/task/{outer.pid}/children').read()), signal.SIGTERM)
     assert outer.wait(PATIENCE) == 128 + signal.SIGTERM
+
+
+@case
+def a_start_removes_the_unfinished_files_of_an_earlier_boot(lab):
+    unfinished = lambda: glob.glob('a/.group-tanist/node.new-*')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        lab.must('init', 'a'), lab.start('a')
+    os.symlink('/node.new-*', 'hang'), beside(lab.tanist, 'fence', 'a'), eventually(lambda: os.path.exists('hang.seen'))
+    lab.kill('a'), (left := unfinished()[0]), lab.start('a'), lab.stop('a')
+    os.utime(left, (1, 1)), lab.start('a')
+    assert not os.path.exists(left)

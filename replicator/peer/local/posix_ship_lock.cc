@@ -33,6 +33,19 @@ Status await_sole_use(const File& directory) {
         "first");
 }
 
+// A crash inside replace_file() leaves NAME.new-TID, which may hold a key. Commands replace files
+// without this lock, so only a file from an earlier boot certainly has no writer.
+void remove_unfinished_files(const std::string& directory) {
+    const int64_t booted_ns = unix_now_ns() - boot_now().ns;
+    const Result<std::vector<std::string>> names = list_directory(directory);
+    for (const std::string& name : names ? *names : std::vector<std::string>()) {
+        if (!name.substr(0, name.find_last_not_of("0123456789") + 1).ends_with(".new-")) continue;
+        const std::string path = directory + "/" + name;
+        const Result<FileStat> found = stat_path(path);
+        if (found && found->modified_ns < booted_ns) static_cast<void>(remove_path(path));
+    }
+}
+
 }  // namespace
 
 Result<ShipLock> ShipLock::take(const std::string& path) {
@@ -62,6 +75,7 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
     lock.directory_ = TANIST_TRY(File::open(directory_of(path) + "/.", File::Mode::read));
     close_in_forked_child(lock.directory_.fd());
     TANIST_TRY(await_sole_use(lock.directory_));
+    remove_unfinished_files(directory_of(path));
     TANIST_TRY(lock.file_.truncate(0));
     TANIST_TRY(lock.file_.write_at(0, view_of(std::to_string(::getpid()) + "\n")));
     return lock;

@@ -18,6 +18,7 @@ namespace tanist {
 
 class ShipLock {
   public:
+    // Also removes the directory's unfinished files from earlier boots.
     // refused: another process serves this database; its pid is in the message.
     static Result<ShipLock> take(const std::string& path);
     ShipLock() = default;
