@@ -6,6 +6,7 @@
 #include "extension/database_file.h"
 #include "extension/host/connection.h"
 #include "extension/host/host.h"
+#include "extension/wrapped_file.h"
 #include "replicator/base/bytes.h"
 #include "replicator/base/choice.h"
 #include "replicator/config/commit_settings.h"
@@ -38,7 +39,7 @@ int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
 
 // Every sync of the WAL goes through here, because only this call may learn of a lost write.
 int sync_frames(DatabaseFile& file, sqlite3_file* wal, int flags) {
-    const int rc = wal->pMethods->xSync(wal, flags);
+    const int rc = sync_watched(file, wal, flags);
     if (rc == SQLITE_OK || !file.control) return rc;
     const WalMoment now = file.gate.moment();
     record_failed_sync(file.control, wal_generation(now.salt1, now.salt2));
@@ -89,10 +90,6 @@ uint64_t key_for_bypass(const DatabaseFile& file) {
 }
 
 }  // namespace
-
-int CommitWait::sync_real(sqlite3_file* real) {
-    return real->pMethods->xSync(real, SQLITE_SYNC_NORMAL);
-}
 
 void CommitWait::await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
     sleep_until_poll(file.control, kEnginePoll, left,
@@ -389,7 +386,7 @@ int CommitWait::sync(DatabaseFile& file, sqlite3_file* real, int flags) {
 int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
     const int rc = sync_frames(file, file.wal, sync_later_);
     if (rc != SQLITE_OK || database_synced_ || !file.in_group()) return rc;
-    database_synced_ = sync_real(database) == SQLITE_OK;
+    database_synced_ = sync_watched(file, database, SQLITE_SYNC_NORMAL) == SQLITE_OK;
     return database_synced_ ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
@@ -407,7 +404,8 @@ int CommitWait::sync_wal_if_due(DatabaseFile& file) {
 
 // If SQLite has synced the WAL for this checkpoint, it syncs the file next.
 int CommitWait::after_write_back(DatabaseFile& file, sqlite3_file* real) {
-    return synced_ || !has_confirmed_commits(file) ? SQLITE_OK : sync_real(real);
+    if (synced_ || !has_confirmed_commits(file)) return SQLITE_OK;
+    return sync_watched(file, real, SQLITE_SYNC_NORMAL);
 }
 
 // The transaction is in the WAL except for one header. SQLITE_OK: SQLite makes it visible.

@@ -130,7 +130,6 @@ class CommitWait {
         bool operator==(const Confirmed&) const = default;
     };
 
-    static int sync_real(sqlite3_file* real);
     static void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable);
     static void after_sleep(DatabaseFile& file);
     static std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended,

@@ -135,6 +135,10 @@ int file_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
     return guarded(SQLITE_IOERR, [&] { return db.commits.after_write_back(db, real_of(file)); });
 }
 
+int file_sync(sqlite3_file* file, int flags) noexcept {
+    return sync_watched(database(file), real_of(file), flags);
+}
+
 void await_packer(DatabaseFile& db, PackerWait why) noexcept {
     guarded(SQLITE_OK, [&] {
         db.wait_for_packer(why);
@@ -273,7 +277,7 @@ constexpr sqlite3_io_methods kMethods = {
     file_read,
     file_write,
     file_truncate,
-    pass<&sqlite3_io_methods::xSync>,
+    file_sync,
     pass<&sqlite3_io_methods::xFileSize>,
     file_lock,
     file_unlock,

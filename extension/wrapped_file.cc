@@ -93,4 +93,11 @@ int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db) {
     return SQLITE_OK;
 }
 
+int sync_watched(DatabaseFile& db, sqlite3_file* real, int flags) noexcept {
+    std::atomic<uint64_t>* entry = db.control ? db.control.begin_program_sync() : nullptr;
+    const int rc = real->pMethods->xSync(real, flags);
+    if (entry != nullptr) entry->store(0, std::memory_order_release);
+    return rc;
+}
+
 }  // namespace tanist

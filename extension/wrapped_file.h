@@ -55,4 +55,7 @@ struct Pass<kMethod> {
 template <auto kMethod>
 constexpr auto pass = Pass<kMethod>::call;
 
+// Syncs the database or its WAL. If the call does not return, the engine reports that.
+int sync_watched(DatabaseFile& db, sqlite3_file* real, int flags) noexcept;
+
 }  // namespace tanist

@@ -12,6 +12,7 @@
 #include "replicator/config/trust.h"
 #include "replicator/group/directory.h"
 #include "replicator/os/layout.h"
+#include "replicator/os/running_sync.h"
 
 namespace tanist {
 namespace {
@@ -131,6 +132,7 @@ Status copy_permissions(const std::string& from, const File& to) {
 }
 
 Status sync_file_system(const std::string& path) {
+    const RunningSync running(path);
     const File file = TANIST_TRY(File::open_unchecked(path, File::Mode::read));
     return ::syncfs(file.fd()) == 0 ? ok_status() : system_error(path);
 }

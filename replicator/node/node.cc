@@ -20,6 +20,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/replica/outside_writes.h"
+#include "replicator/status/silence.h"
 #include "replicator/status/status.h"
 #include "replicator/wire/limits/heap_guard.h"
 
@@ -370,6 +371,7 @@ void Node::wait_finished(int wake_fd) {
     const Nanos keep = std::max(options_.settings.keep_removed, options_.settings.apply_delay);
     RateLimit deletions{std::min<Nanos>(keep, 10s)};
     while (!wait_readable(wake_fd, 500ms)) {
+        report_long_sync(control_, layout_);
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
         // An engine that stands in may lack the service's settings.

@@ -23,6 +23,7 @@
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
+#include "replicator/os/running_sync.h"
 
 namespace tanist {
 namespace {
@@ -218,6 +219,7 @@ Status File::write_at(uint64_t offset, ByteView bytes) {
 }
 
 Status File::write_at_durably(uint64_t offset, ByteView bytes) {
+    const RunningSync running(path_);
     iovec piece{const_cast<uint8_t*>(bytes.data()), bytes.size()};
     const ssize_t put =
         TEMP_FAILURE_RETRY(::pwritev2(fd(), &piece, 1, static_cast<off_t>(offset), RWF_DSYNC));
@@ -252,11 +254,13 @@ Status File::allocate(uint64_t bytes) {
 }
 
 Status File::sync_data() {
+    const RunningSync running(path_);
     if (TEMP_FAILURE_RETRY(::fdatasync(fd())) == 0) return ok_status();
     return os_error("sync", path_, errno);
 }
 
 Status File::sync_with_times() {
+    const RunningSync running(path_);
     if (TEMP_FAILURE_RETRY(::fsync(fd())) == 0) return ok_status();
     return os_error("sync", path_, errno);
 }
@@ -383,6 +387,7 @@ Status make_directory(const std::string& path) {
 }
 
 Status sync_directory(const std::string& path) {
+    const RunningSync running(path);
     const OwnedFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!directory) return os_error("open", path, errno);
     // Some file systems cannot sync a directory and return EINVAL.

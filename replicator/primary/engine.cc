@@ -27,6 +27,7 @@
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/sqlite/foreign_writers.h"
+#include "replicator/status/silence.h"
 
 namespace tanist {
 namespace {
@@ -515,9 +516,8 @@ bool Engine::finished(std::string* reason) const {
 }
 
 void Engine::wait_finished(int wake_fd) {
-    std::string reason;
-    while (!finished(&reason))
-        if (wait_readable(wake_fd, 500ms)) return;
+    for (std::string reason; !finished(&reason) && !wait_readable(wake_fd, 500ms);)
+        report_long_sync(state_->control, state_->layout);
 }
 
 bool Engine::superseded() const { return state_->superseded.load(); }

@@ -88,6 +88,11 @@ struct PeerReport {
     bool held = false;  // by an operator
 };
 
+struct ProgramSync {
+    uint32_t process = 0;  // as the program itself sees it
+    Nanos age{0};
+};
+
 // The mapping of a control block. Every connection and every engine has its own. Connections
 // share nothing through globals, so a fork or a crash leaves nothing locked. The file descriptor
 // stays open. It holds the client's presence: a shared flock that tells the engine that the
@@ -200,12 +205,19 @@ class Control {
     Status keep_answer(uint32_t ticket, Lsn lsn) const;
     std::optional<Lsn> kept_answer(uint32_t ticket, Instant asked) const;
 
+    // VFS: shows that a sync begins. The caller stores 0 in the entry when it has ended. Null: no
+    // entry is free, so this sync is not watched. Only the first call makes system calls.
+    std::atomic<uint64_t>* begin_program_sync();
+    // Engine. Zeros: there is none. Also frees the entries of killed programs.
+    ProgramSync oldest_program_sync();
+
   private:
     void unmap();
     Status check_size_limit(uint64_t bytes) const;
     ControlBlock* block_ = nullptr;
     mutable File file_;  // shared, like the block
     bool came_first_ = false;
+    uint64_t sync_owner_ = 0;  // not 0: `file_` has locked this byte
 };
 
 // The rights of a primary's writers under its lease.

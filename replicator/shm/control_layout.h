@@ -7,7 +7,7 @@
 // The VFS writes `wake_word`, `local_sync_asked`, `ack_waiters`, `eager_waiters`,
 // `captured_waiters`, `held_up_commits`, `degradations`, `degraded_commits`, `receipt_wanted_ns`,
 // `applied_wanted_ns`, `last_closes` and `turn`. Both sides write `wake_mode`, `begun_…`,
-// `prepare`, `degraded`, `gather` and `bypass`. The engine writes everything else.
+// `prepare`, `degraded`, `gather`, `bypass` and `program_syncs`. The engine writes everything else.
 #pragma once
 
 #include <atomic>
@@ -217,7 +217,7 @@ struct ControlGroup {
 struct ControlBypass {
     std::atomic<int64_t> written_ns[293];  // VFS: when a write has ended; files share an entry
     std::atomic<int64_t> found_ns;         // 0: never
-    uint8_t reserved[80];
+    uint8_t reserved[8];                   // an earlier version writes it
 };
 
 // The subject of a problem or notice. Each topic has one sentence, and each comment says what ends
@@ -242,6 +242,7 @@ enum class Topic : uint32_t {
     checkpoint = 17,  // a checkpoint works, or a sync is installed
     retention = 18,   // the replica drops a later segment, or keeps the log of a sync
     election = 19,    // this node leads, or hears a primary
+    disk = 30,        // no sync has been under way for long
     // Notices.
     restore = 2,          // the former WAL is gone
     rule = 4,             // the settings are stored
@@ -436,6 +437,7 @@ struct ControlBlock {
     ControlArchive archive[2];  // by ArchiveKind
     ControlGroup group;
     ControlBypass bypass;
+    std::atomic<uint64_t> program_syncs[9];  // 0: free; see posix_program_syncs.cc
     ControlReplicaFile replica_file;
     // Engine: above 0 while it writes the WAL back. A last close then waits for the disk.
     std::atomic<uint32_t> writes_back;

@@ -12,8 +12,10 @@ namespace {
 
 using Sentences = std::map<Topic, std::string>;
 
-// Other processes see only the first topic. The topics on which they act go first.
-constexpr std::array kFirstTopics{Topic::start, Topic::capture, Topic::restore, Topic::loss};
+// Other processes see only the first topic. The topics on which they act go first. A disk that
+// hangs is next, because it causes other problems.
+constexpr std::array kFirstTopics{Topic::start, Topic::capture, Topic::restore, Topic::loss,
+                                  Topic::disk};
 
 // A later sentence may shorten the paths. If it would lose words, it is left out.
 std::pair<Topic, std::string> join_sentences(const Sentences& sentences, size_t bytes_max) {

@@ -170,7 +170,8 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
 Control::Control(Control&& other) noexcept
     : block_(std::exchange(other.block_, nullptr)),
       file_(std::move(other.file_)),
-      came_first_(other.came_first_) {}
+      came_first_(other.came_first_),
+      sync_owner_(other.sync_owner_) {}
 
 Control& Control::operator=(Control&& other) noexcept {
     if (this != &other) {
@@ -178,6 +179,7 @@ Control& Control::operator=(Control&& other) noexcept {
         block_ = std::exchange(other.block_, nullptr);
         file_ = std::move(other.file_);
         came_first_ = other.came_first_;
+        sync_owner_ = other.sync_owner_;
     }
     return *this;
 }

@@ -5,6 +5,7 @@
 
 #include "replicator/base/text/printable.h"
 #include "replicator/os/file.h"
+#include "replicator/os/running_sync.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
@@ -286,6 +287,7 @@ Error SqliteHandle::last_error() const {
 Status SqliteHandle::touch() { return run(kReadWithoutSchema); }
 
 Result<SqliteHandle::Checkpointed> SqliteHandle::checkpoint_passive() {
+    const RunningSync running(path_);
     Checkpointed done;
     if (shared_locks_ != nullptr) {
         shared_locks_->was_cut = false;
@@ -425,6 +427,7 @@ Status SqliteHandle::truncate_wal() {
 }
 
 Status SqliteHandle::sync_wal() {
+    const RunningSync running(path_);
     const int rc = wal_file_->pMethods->xSync(wal_file_, SQLITE_SYNC_NORMAL);
     if (rc != SQLITE_OK) sync_failed_ = true;
     if (rc != SQLITE_OK) return error_of(rc, path_ + "-wal: sync");
@@ -432,6 +435,7 @@ Status SqliteHandle::sync_wal() {
 }
 
 Status SqliteHandle::sync_db() {
+    const RunningSync running(path_);
     const int rc = db_file_->pMethods->xSync(db_file_, SQLITE_SYNC_NORMAL);
     if (rc != SQLITE_OK) sync_failed_ = true;
     if (rc != SQLITE_OK) return error_of(rc, path_ + ": sync");

@@ -1,6 +1,8 @@
 #include "replicator/status/silence.h"
 
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
+#include "replicator/os/running_sync.h"
 
 namespace tanist {
 namespace {
@@ -36,6 +38,12 @@ std::string long_work(const Control& control, const Layout& layout, Role role) {
     const Result<FileStat> wal = stat_path(layout.db + "-wal");
     if (role == Role::replica || !wal || wal->bytes < kLongWalBytes) return "";
     return "copying a WAL of " + std::to_string(wal->bytes >> 20) + " MiB";
+}
+
+std::string why_sync_is_long(uint32_t process, const std::string& path, Nanos age) {
+    if (age < kStalledAfter) return "";
+    return "process " + std::to_string(process) + " has waited " + std::to_string(age / 1s) +
+           " s for the disk of " + path + "; unless it writes very much, look at that disk";
 }
 
 }  // namespace
@@ -79,6 +87,18 @@ std::string why_stalled(const Control& control) {
     if (apply < kStalledAfter) return "";
     return "commits wait, and " + process_of(control) + " has applied" + nothing_for(apply) +
            "; unless one of them is very large, look at the disk of its database";
+}
+
+void report_long_sync(Control& control, const Layout& layout) {
+    const ProgramSync program = control.oldest_program_sync();
+    std::optional<RunningSync::Report> own = RunningSync::oldest(layout.named());
+    // A segment is renamed while it is open, so its first path would mislead.
+    if (own && own->path.starts_with(layout.log() + "/")) own->path = layout.log();
+    std::string why = own ? why_sync_is_long(control->engine_pid, own->path, own->age) : "";
+    if (why.empty()) why = why_sync_is_long(program.process, layout.named(), program.age);
+    const bool is_new = !why.empty() && control.problem(Topic::disk).empty();
+    control.set_problem(Topic::disk, why);
+    if (is_new) note(NoteLevel::warning, why);  // last, because the log may be on that disk
 }
 
 std::string describe_long_wal(const Layout& layout) {

@@ -15,6 +15,9 @@ std::string why_starting(uint32_t process);
 std::string why_silent(const Control& control, const Layout& layout, Role role);
 // A replica answers, but its log or its database does not advance.
 std::string why_stalled(const Control& control);
+// Sets or ends the problem of a sync that does not return, in this process or in a program. It ends
+// no lease, because a large sync looks the same. Requires: ship.lock.
+void report_long_sync(Control& control, const Layout& layout);
 // The replica of a single database may be unable to restart its WAL (apply/restart_wait.h).
 std::string describe_long_wal(const Layout& layout);
 

@@ -1,0 +1,26 @@
+"""A disk hangs or fails for a long time, and the status names it."""
+from groups import *
+from slow_program_cases import go_on, program
+from sync_cases import A, set_up
+from voter_cases import elect
+
+
+def waits_for_disk(lab, target, process):
+    eventually(lambda: f'process {process.pid} has waited' in lab.problems(target))
+
+
+@case
+def a_hanging_sync_of_a_program_is_a_problem_until_that_is_killed(lab):
+    create(A), set_up(lab)
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        writer = program(lab, 'INSERT INTO t VALUES(1)', 'INSERT INTO t VALUES(2)')
+    os.symlink('-wal', 'hang'), go_on(writer), waits_for_disk(lab, A, writer)
+    writer.kill(), eventually(lambda: not lab.problems(A))
+
+
+@case
+def a_hanging_sync_of_the_log_is_a_problem_although_commits_go_on(lab):
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create(A), lab.cluster()
+    os.symlink('/a/*/log/*', 'hang'), insert(lab.connect(A), 1), waits_for_disk(lab, 'a', lab.nodes['a'])
+    os.remove('hang'), eventually(lambda: not lab.problems('a'))
