@@ -302,6 +302,7 @@ NodeView Node::view() const {
     view.order_patience = candidate_.order_patience();
     view.withholds_until = voter_.withholds_until();
     view.withholds_release = leader_.withholds_release();
+    view.progress = context_.progress;
     view.announced = leader_.announced();
     view.may_have_rival = leader_.may_have_rival();
     view.suspect_voters = leader_.suspects();

@@ -106,6 +106,7 @@ struct NodeView {
     Instant withholds_until{0};
     Nanos order_patience{0};  // how long an event::Promote would be tried
     bool withholds_release = false;
+    Instant progress{0};          // see NodeContext
     uint64_t announced = 0;       // the AnnounceList::attempt that may make a list; zero: none
     bool may_have_rival = false;  // a list was announced after this leader's, and before its term
     std::vector<NodeKey> suspect_voters;  // as far as this leader knows

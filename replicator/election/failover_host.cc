@@ -384,13 +384,15 @@ void FailoverHost::publish(Instant now) {
         own.level >= AckLevel::durable && start_.list.config.lag_max_on_failover > 0
             ? own
             : unprotected_rule(start_.list.config, seen.policy.k, connection_rules(control_, now));
+    const bool disk_fails =
+        keeper_->disk_fails() || now - seen.progress >= start_.list.config.timing.lease;
     control_.set_failover(failover_status(
         {start_.list, *link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
          in_use, std::move(held), leads ? unprotected : std::nullopt,
          setting_not_in_force(start_.list.config, start_.settings),
-         !leads && start_.settings.failover.nofailover, unshipped()}));
+         !leads && start_.settings.failover.nofailover, unshipped(), disk_fails && !manual()}));
 }
 
 }  // namespace tanist

@@ -163,6 +163,10 @@ std::string why_withheld(const FailoverFacts& facts) {
 // Returns why the loss of the primary would stop writes now, or "".
 std::string problem_of(const FailoverFacts& facts) {
     if (std::string withheld = why_withheld(facts); !withheld.empty()) return withheld;
+    if (facts.disk_fails) {
+        return "the disk of this node is full, fails or hangs, so the node cannot lead and may be "
+               "unable to vote; make room or repair the disk";
+    }
     std::string why = authority_problem(facts);
     if (facts.leaderless)
         return "no primary is known to take writes; `tanist status` on this machine names the way "

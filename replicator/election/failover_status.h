@@ -27,6 +27,7 @@ struct FailoverFacts {
     std::string unused_setting = {};          // see setting_not_in_force()
     bool nofailover = false;     // by this node's settings, which the voters may not know yet
     std::string unshipped = {};  // see FailoverHost::show_unshipped()
+    bool disk_fails = false;     // or is full, or has finished no sync for a lease
 };
 
 std::string failover_status(const FailoverFacts& facts);

@@ -437,7 +437,9 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     add_problem(json, "failover", text(elections, "problem"));
     if (role != Role::primary) return;
     if (Role(control->role.load()) != role) json["refuses_writes"] = true;
-    add_problem(json, "commits", why_commits_fail(json));
+    // Replicas refuse a node that has given its epoch up, so they are not the cause.
+    if (text(json["failover"], "role") != "replica")
+        add_problem(json, "commits", why_commits_fail(json));
     add_notice(json, describe_bypass(control));
     if (control->paused_in != 0 && control->paused_in == control->epoch &&
         !control->rule_follows_files)

@@ -24,3 +24,19 @@ def a_hanging_sync_of_the_log_is_a_problem_although_commits_go_on(lab):
         create(A), lab.cluster()
     os.symlink('/a/*/log/*', 'hang'), insert(lab.connect(A), 1), waits_for_disk(lab, 'a', lab.nodes['a'])
     os.remove('hang'), eventually(lambda: not lab.problems('a'))
+
+
+@case
+def a_primary_whose_disk_hangs_blames_no_replica(lab):
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        old = elect(lab, 'abc', 'durable:1')[0]
+    lab.streams(old, 2), os.symlink(f'/{old}/*', 'hang'), eventually(lambda: lab.leader() != old)
+    eventually(lambda: 'disk of this node' in (said := lab.problems(old)) and 'too few' not in said)
+
+
+@case
+def a_witness_whose_disk_fails_says_so(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        elect(lab, 'abw', 'async')
+    os.symlink('/w/*/canary', 'fail'), eventually(lambda: 'disk of this node' in lab.problems('w'))
+    os.remove('fail'), eventually(lambda: not lab.problems('w'))
