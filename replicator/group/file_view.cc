@@ -138,7 +138,8 @@ Status FileView::refresh_steadily() {
 
 Status FileView::read_index(FilePlace& place) const {
     alignas(8) uint8_t head[kIndexHeadBytes], again[kIndexHeadBytes];
-    for (int reads = 0; reads < kIndexReadsMax && index_.read_exactly_at(0, head); ++reads) {
+    for (int reads = 0; reads < kIndexReadsMax; ++reads) {
+        if (auto read = index_.read_exactly_at(0, head); !read) return why_unread(read.error());
         const std::optional<WalIndexHeader> header = read_wal_index_header(head);
         if (!header || header->version != kWalIndexVersion) continue;
         const WalCheckpointInfo info = read_checkpoint_info(head);
@@ -157,8 +158,7 @@ Status FileView::read_index(FilePlace& place) const {
 
 Result<WalHeader> FileView::read_wal_header() const {
     uint8_t bytes[kWalHeaderBytes];
-    if (const Status read = wal_.read_exactly_at(0, bytes); !read)
-        return read.error().is_bad_read ? read.error() : changed();
+    if (const Status read = wal_.read_exactly_at(0, bytes); !read) return why_unread(read.error());
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header && header->salt == place_.wal.salt ? header : changed();
 }
@@ -236,7 +236,7 @@ Status FileView::index_after(uint32_t frame) {
         const uint64_t at =
             region_of_frame(indexed_after_) * kWalIndexRegionBytes + 4 * (slots - pgnos.size());
         const MutableBytes bytes(reinterpret_cast<uint8_t*>(pgnos.data()), 4 * pgnos.size());
-        if (!index_.read_exactly_at(at, bytes)) return changed();
+        if (auto read = index_.read_exactly_at(at, bytes); !read) return why_unread(read.error());
         for (size_t i = pgnos.size(); i-- > 0;) frames_.try_emplace(pgnos[i], indexed_after_--);
     }
     return frames_.contains(0) ? changed() : ok_status();

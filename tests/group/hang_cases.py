@@ -40,3 +40,12 @@ def a_witness_whose_disk_fails_says_so(lab):
         elect(lab, 'abw', 'async')
     os.symlink('/w/*/canary', 'fail'), eventually(lambda: 'disk of this node' in lab.problems('w'))
     os.remove('fail'), eventually(lambda: not lab.problems('w'))
+
+
+@case
+def an_unreadable_wal_index_passes_for_no_lock(lab):
+    with lab.failing_disk(READS_FAIL='fail'):
+        create(A), lab.cluster()
+    insert(db := lab.connect(A), 1), os.symlink(A + '-shm', 'fail'), insert(db, 2)
+    eventually(lambda: 'Input/output error' in str(lab.databases('a')['problems']))
+    os.remove('fail'), shows('b/x.db', 1, 2)
