@@ -514,7 +514,8 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         const bool logged = control->prepare.logged_word.load(std::memory_order_acquire) == word_;
         lsn_ = Lsn(logged ? control->prepare.lsn.load(std::memory_order_relaxed) : 0);
-        if (!file.may_commit()) {
+        // The engine refuses the commit before a GAP or an EPOCH record.
+        if (!file.may_commit() || control->prepare.word.load() != word_) {
             decide_slot(control, PreparePhase::refused);
             return End::refused;
         }

@@ -1,7 +1,7 @@
 """A disk hangs or fails for a long time, and the status names it."""
 from groups import *
 from slow_program_cases import go_on, program
-from sync_cases import A, set_up
+from sync_cases import A, set_up, start
 from voter_cases import elect
 
 
@@ -49,3 +49,12 @@ def an_unreadable_wal_index_passes_for_no_lock(lab):
     insert(db := lab.connect(A), 1), os.symlink(A + '-shm', 'fail'), insert(db, 2)
     eventually(lambda: 'Input/output error' in str(lab.databases('a')['problems']))
     os.remove('fail'), shows('b/x.db', 1, 2)
+
+
+@case
+def a_held_back_commit_fails_as_soon_as_a_gap_takes_it_back(lab):
+    create(A), set_up(lab), (logged := lambda: b''.join(open(path, 'rb').read() for path in glob.glob(A + '-tanist/log/0*')))
+    writer = program(lab, "PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='1h'; INSERT INTO t VALUES(1)", "INSERT INTO t VALUES('held back')")
+    lab.kill('b'), go_on(writer), eventually(lambda: b'held back' in logged())
+    pathlib.Path(A + '-tanist/changed').touch(), lab.kill('a'), start(lab, 'a')  # an unreadable note causes a gap
+    assert beside(writer.stdout.readline).result(PATIENCE) == f'{ROLLED_BACK}\n'
