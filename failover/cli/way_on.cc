@@ -49,7 +49,7 @@ const Asked* best_of(const std::vector<Asked>& answering) {
     const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
                           knows_members(node, answering), !node.said.late, !node.said.suspect,
-                          !node.said.superseded, has_handed_over(node));
+                          node.has_vote, !node.said.superseded, has_handed_over(node));
     };
     return &*std::min_element(answering.begin(), answering.end(),
                               [&](const auto& a, const auto& b) {
@@ -119,7 +119,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     });
     const size_t votes = std::ranges::count_if(answering, &Asked::has_vote);
     const bool safe = is_longest && (votes + authority_elects) * 2 > all && data >= data_needed &&
-                      knows_members(best, answering) && !may_be_removed &&
+                      best.has_vote && knows_members(best, answering) && !may_be_removed &&
                       best.said.primary_end <= best.said.log_end.lsn;
     // Behind some NATs a node cannot reach its own address. So that address is named only if
     // nothing else explains why the voters do not elect.
@@ -165,10 +165,10 @@ Json way_of_copy(const Asked& self) {
         self, "backup", " new.db");
 }
 
-// A plain member that has lost its disk has its name, but not its vote.
+// A vote belongs to a key. After a lost disk or an interrupted rotation, a member has another one.
 bool has_vote(const Json& failover, const PolledStatus& node) {
     const auto is_it = [&](const Json& voter) { return voter["key"] == node.key; };
-    return !failover.is_object() || node.votes ||
+    return !failover.is_object() || (node.votes && node.key.empty()) ||
            std::ranges::any_of(at(failover, "voters"), is_it);
 }
 
@@ -346,6 +346,7 @@ Json find_way_on(const Layout& layout, const Json& status) {
     Asked self{own_name(layout, identity->key()), keys->may_lead(identity->key()), {}};
     self.is_last_primary = keys->author == identity->key();
     read_status(json_line(status), Epoch{}, self.said);
+    self.has_vote = !self.said.votes || has_vote(at(status, "failover"), self.said);
     if (self.said.open) return way_of_primary(self);
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, status, *keys, self);

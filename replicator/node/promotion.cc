@@ -60,6 +60,12 @@ bool has_listed_key(const Member& member, const PolledStatus& answer) {
            answer.key == to_string(member.old_key);
 }
 
+// A node that has taken its new key never uses the old one again.
+Member with_usable_keys(Member member, const PolledStatus& answer) {
+    if (answer.key == to_string(member.key)) member.old_key = {};
+    return member;
+}
+
 // A new member has no vote yet. A witness may have a later list of voters, which no node takes from
 // it.
 bool may_grant(const failover::Config& config, const Member& member, const PolledStatus& answer) {
@@ -83,6 +89,13 @@ void count_votes(PromotionPlan& plan, const failover::Config& config, size_t all
                           " data members can be asked, which is " +
                           (plan.can_open ? "too few" : "no majority") +
                           ": the primary may live, and others may have more of the history");
+}
+
+// No voter hears a candidate that its list lacks.
+void check_own_vote(PromotionPlan& plan, const failover::Config& config, const NodeKey& self) {
+    if (config.votes(self)) return;
+    plan.can_open = false;
+    plan.unsafe.push_back("the list of voters lacks this node's key");
 }
 
 // Witnesses make a majority, but they confirm nothing.
@@ -236,8 +249,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
             plan.json["members"][i]["role"] =
                 answer.role + " of an earlier version, without a vote";
         } else if (config.manual() || has_listed_key(members[i], answer)) {
-            plan.answering.push_back(members[i]);
-            granting += may_grant(config, members[i], answer);
+            plan.answering.push_back(with_usable_keys(members[i], answer));
+            granting += may_grant(config, plan.answering.back(), answer);
         }
         if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
@@ -328,6 +341,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
         role_.replica() ? why_node_differs(site_.layout, Role::replica) : "";
     if (!differs.empty()) plan.unsafe.push_back(differs);
     if (!host->manual()) {
+        check_own_vote(plan, host->list().config, elections_.self());
         count_replicas(plan, host->list().config);
         warn_of_lost_rule(plan, host->list().config, site_.settings.commit.rule);
         look_for_renewals(plan);

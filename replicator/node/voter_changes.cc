@@ -383,10 +383,17 @@ Status Elections::change_voters(const failover::NodeView& view, const failover::
 // not answer.
 Status Elections::force_voters(Epoch forced, const std::vector<Member>& answering) {
     failover::Config config = voters_.config;
-    for (const Member& address : voters_.addresses) {
-        const auto same = [&](const Member& m) { return m.holds(address.key); };
-        const bool answers = std::any_of(answering.begin(), answering.end(), same);
-        if (address.key != self_ && !answers) config = with_voter(config, address.key, {});
+    const auto answers = [&](const NodeKey& key) {
+        return std::ranges::any_of(answering, [&](const Member& m) { return m.holds(key); });
+    };
+    for (const NodeKey& voter : voters_.config.voters()) {
+        if (voter != self_ && !answers(voter)) config = with_voter(config, voter, {});
+    }
+    // A node may have taken its new key from a list that has lost. It has kept its hard state.
+    for (const Member& member : list_.nodes) {
+        if (config.votes(member.key) || config.votes(member.old_key)) continue;
+        if (member.key == self_ || (answers(member.key) && voters_.config.votes(member.old_key)))
+            config = with_voter(config, {}, voter_of(member, list_));
     }
     config.id = {forced, 1};
     config.sync_k = std::min(config.sync_k, failover::k_max(config));

@@ -1,6 +1,6 @@
 """A leader dies with a list of voters that no other node has: docs/decisions/0024."""
 from groups import *
-from member_cases import OWN, key, keyed_cluster
+from member_cases import OWN, key, keyed_cluster, knows_rotation, way_on
 from repeat_cases import stopped_after_rename
 from voter_cases import commit_in, die_with_a_list_without_d, elect, remove, voters
 
@@ -26,12 +26,18 @@ def a_rival_list_elects_although_it_has_removed_a_later_leader(lab):
     assert lab.leader() == a
 
 
-def return_with_a_key_of_a_rival_list(lab, nodes, **settings):
+def die_with_a_key_of_a_rival_list(lab, nodes, **settings):
+    """Returns the dead node, its successor, and the third one."""
     with lab.failing_disk(RENAMES_STOP='stop'):
         keyed_cluster(lab, nodes, *AUTOMATIC, **settings)
     eventually(lambda: all(voters(lab, node) == 3 for node in nodes)), lab.streams(a := lab.leader(), len(nodes.strip('w')) - 1)
     die_after_rename(lab, a, 'identity', 'keys', 'rotate')
-    assert not commit_in(lab, lab.leader(), '1min')
+    assert not commit_in(lab, b := lab.leader(), '1min')
+    return a, b, nodes.strip(a + b)
+
+
+def return_with_a_key_of_a_rival_list(lab, nodes, **settings):
+    a, *_ = die_with_a_key_of_a_rival_list(lab, nodes, **settings)
     lab.start(a), shows(a + '/x.db', 1)
     eventually(lambda: {one['key'] for one in state(lab, lab.leader()).get('voters', ())} == {key(lab, node) for node in nodes})
 
@@ -44,6 +50,41 @@ def a_rival_lists_new_key_gets_its_vote(lab):
 @case
 def a_rival_lists_new_key_gets_its_vote_from_a_degraded_primary(lab):
     return_with_a_key_of_a_rival_list(lab, 'abw', ack='durable:1', on_timeout='degrade', ack_timeout='1s')
+
+
+def return_without_a_vote(lab):
+    a, b, c = die_with_a_key_of_a_rival_list(lab, 'abc', ack='durable:1')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        lab.kill(b), lab.start(a), eventually(lambda: state(lab, a).get('why_not') == 'it is no voter')
+    return a, b, c
+
+
+def forced_way_on(lab, node):
+    return *way_on(lab, node, '--force')['command'].split()[1:], '--yes'
+
+
+@case
+def a_rival_lists_new_key_gets_its_vote_by_the_way_on(lab):
+    a, b, c = return_without_a_vote(lab)
+    assert forced_way_on(lab, a) == forced_way_on(lab, c)
+    lab.must(*forced_way_on(lab, a))
+    assert not commit_in(lab, lab.leader(), '1min') and state(lab, c)['policy']['configured_k'] == 1
+    shows(a + '/x.db', 1, 1), lab.start(b), eventually(lambda: voters(lab, b) == 3 and not any(map(knows_rotation, 'abc')))
+
+
+@case
+def a_rival_lists_new_key_leads_by_the_way_on(lab):
+    a, _, c = return_without_a_vote(lab)
+    lab.kill(c), lab.must(*forced_way_on(lab, a))
+    assert not commit_in(lab, a, '1min')
+    lab.start(c), eventually(lambda: voters(lab, c) == 2)
+
+
+@case
+def a_rival_lists_new_key_leads_after_a_crash_in_its_forced_promotion(lab):
+    a, _, c = return_without_a_vote(lab)
+    lab.kill(c), os.symlink(f'/{a}/*/members.new-*', 'hang'), beside(lab.tanist, *forced_way_on(lab, a))
+    eventually(lambda: os.path.exists('hang.seen')), lab.kill(a), lab.start(a), lab.leader()
 
 
 def need_a_forced_promotion(lab):

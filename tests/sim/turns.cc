@@ -1,8 +1,10 @@
 #include "tests/sim/turns.h"
 
 #include <bitset>
+#include <set>
 
 #include "failover/core/list_change.h"
+#include "failover/core/values/epoch_parts.h"
 
 namespace tanist::sim {
 
@@ -75,7 +77,9 @@ class Turns {
     bool will_elect(const Seat& leader, const Config& next) const;
     void change(Seat& leader);
     bool heals();
-    bool needs_operator() const;
+    const Config& newest_list() const;
+    bool promotes_by_force();
+    bool needs_emptied_authority() const;
     Seats some(uint64_t permille);
     bool sometimes(uint64_t permille) { return !healed_ && chance_.permille(permille); }
     void note(const Seat& seat, const std::string& what);
@@ -102,6 +106,7 @@ class Turns {
     Seats reached_;              // by the node in turn
     Seats shipped_;              // those that have its log
     int64_t messages_left_ = 0;  // until it is cut off
+    Seat* forced_ = nullptr;     // has made a forced list
     bool healed_ = false;
     bool has_changed_ = false;
     std::map<Epoch, int> holders_;
@@ -174,6 +179,8 @@ void Turns::restart(Seat& seat, const Config& list, Boot boot) {
     if (seat.node) {
         const Voter& voter = seat.node->voter();
         start.voter = {voter.hard_state(), HardStateCondition::good, {}, voter.token(), {}};
+        Epoch& promised = start.voter.hard_state.promised;
+        if (&seat == forced_) promised = std::max(promised, list.id.epoch);
         Promise promise = voter.promise().value_or(Promise{});
         const Member* same = voter_at(list, seat_of(promise.leader));
         if (same != nullptr && !list.votes(promise.leader)) promise.leader = same->node;
@@ -478,22 +485,57 @@ bool Turns::heals() {
     return false;
 }
 
-// True if an election needs an emptied authority, or a key that is given up.
-bool Turns::needs_operator() const {
+const Config& Turns::newest_list() const {
     const auto list_id = [](const Seat& seat) { return seat.list().id; };
-    const Config& newest = std::ranges::max_element(seats_, {}, list_id)->list();
-    std::vector<NodeKey> left = newest.voters();
-    std::erase_if(
-        left, [&](const NodeKey& key) { return is_authority(key) ? !record_ : is_given_up(key); });
-    return !can_elect(newest, left);
+    return std::ranges::max_element(seats_, {}, list_id)->list();
+}
+
+// If a listed key is given up, the operator takes the way on of the status. False: none is.
+bool Turns::promotes_by_force() {
+    Config list = newest_list();
+    std::vector<NodeKey> left;
+    std::set<NodeKey> answering;
+    Epoch highest;
+    for (const NodeKey& voter : list.voters()) {
+        if (!is_given_up(voter)) left.push_back(voter);
+        if (is_authority(voter)) continue;
+        answering.insert(seats_[seat_of(voter)].key());
+        highest = std::max(highest, seats_[seat_of(voter)].node->voter().promised());
+    }
+    if (left.size() == list.members.size()) return false;
+    if (!record_) std::erase_if(left, is_authority);
+    const auto rank = [&](const NodeKey& key) {
+        const int n = seat_of(key);
+        return std::tuple(!witnesses_[n], seats_[n].log.end().position, list.votes(key));
+    };
+    Seat& best = seats_[seat_of(std::ranges::max(answering, {}, rank))];
+    if (!list.votes(best.key()) || !is_majority(list, left)) {
+        list.members.clear();
+        for (const NodeKey& key : answering) list.members.push_back(new_voter(seat_of(key)));
+        list.id = {*forced_epoch(highest, 0), 1};
+        list.sync_k = std::min(list.sync_k, k_max(list));
+        restart(*(forced_ = &best), list, Boot::same);
+    }
+    OperatorCert order;
+    order.kind = VoteKind::accept_loss;
+    order.target = order.by = best.key();
+    order.signature = best.signer.sign(signed_bytes(order));
+    note(best, "is promoted by force");
+    step(best, event::Promote{order});
+    return true;
+}
+
+bool Turns::needs_emptied_authority() const {
+    std::vector<NodeKey> left = newest_list().voters();
+    return std::erase_if(left, is_authority) != 0 && !record_ && !can_elect(newest_list(), left);
 }
 
 Outcome Turns::run() {
     const uint64_t candidates = 2 + chance_.below(kSeats - 1);
     for (int i = 0; i < kTurns && !outcome_.breach; ++i)
         turn(successor_ != nullptr ? *successor_ : seats_[chance_.below(candidates)]);
-    if (!outcome_.breach && !heals()) {
-        outcome_.blocked_rightly = needs_operator();
+    if (!outcome_.breach && !heals() && !(promotes_by_force() && heals())) {
+        outcome_.blocked_rightly = needs_emptied_authority();
         if (!outcome_.blocked_rightly) fail("M3 ChangesEnd");
     }
     if (outcome_.breach) {

@@ -7,7 +7,8 @@
 //
 // Real: failover::Node and list_change.h. Modelled: shipping, the handing on of lists, the change
 // of a key, and the daemon's choice of the next list. Disks are instant and lose nothing. The
-// authority may be late, silent or emptied, but never goes back. No operator promotes.
+// authority may be late, silent or emptied, but never goes back. An operator promotes only at the
+// end, if nobody is elected and a listed key is given up.
 //
 // - M0 OneHolder: an epoch has one token.
 // - M1 OnePrimary: no gate is open beside another one, or after that of a later epoch.

@@ -30,8 +30,10 @@ Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self) {
     if (!voted && !config.votes(self)) return OwnVoters{};
     // A forced promotion writes the hard state first, and may have crashed there.
     const failover::Config& newest = voted && voted->id > config.id ? *voted : config;
-    const bool known = std::all_of(newest.members.begin(), newest.members.end(),
-                                   [&](const auto& voter) { return config.votes(voter.node); });
+    const bool is_forced = newest.id.version == 1;  // such a list may name a member's new key
+    const bool known = std::ranges::all_of(newest.voters(), [&](const NodeKey& voter) {
+        return config.votes(voter) || (is_forced && list.node_of(voter) != nullptr);
+    });
     if (known && !list.voters.empty()) {
         if (newest.id > config.id) TANIST_TRY(store_voters(layout, newest));
         return OwnVoters{.votes = true, .id = newest.id};
