@@ -154,3 +154,24 @@ def a_touch_between_two_engines_rolls_no_commit_back(lab):
     create(A, 1), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2), db.execute('PRAGMA wal_checkpoint')
     lab.kill('a'), os.utime(A, (1, 1)), start(lab, 'a'), insert(db, 3), shows(B, 1, 2, 3)
     assert open('a.log').read().count('past SQLite') == 1
+
+
+def follows_when_the_wal_ends(lab, db):
+    syncs = lambda: open('b.log').read().count('sync is installed')
+    before = eventually(syncs)
+    start(lab, 'a'), eventually(lambda: syncs() > before)
+    eventually(lambda: db.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone()[0] == 0), shows(B, 1), end_equal()
+
+
+@case
+def a_restart_forgets_no_restore_that_lacks_what_was_written_back(lab):
+    create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    with paused(lab):
+        db.execute('PRAGMA wal_checkpoint'), copy_over(A), db.execute('INSERT INTO ballast VALUES(8)')
+    eventually(lambda: open('b.log').read().count('sync is installed') > 1), lab.kill('a'), follows_when_the_wal_ends(lab, db)
+
+
+@case
+def a_checkpoint_between_two_engines_hides_no_later_restore(lab):
+    create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    lab.kill('a'), db.execute('PRAGMA wal_checkpoint'), copy_over(A), follows_when_the_wal_ends(lab, db)

@@ -7,6 +7,8 @@
 //
 // The file `changed` records a change for the next engine, until a gap is logged for it. The
 // control block has the file's last state, because an unbroken WAL proves nothing about the file.
+#include <set>
+
 #include "replicator/base/hash.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
@@ -113,6 +115,31 @@ Result<bool> Capturer::State::may_be_checkpointed(const WalExtent& since) {
     return wal_extent() != WalExtent{now->salt, now->max_frame, 0};
 }
 
+// True if a page's newest frame counts as written back, and the file has other content. SQLite
+// never leaves that state. Commits and checkpoints may go on, so the WAL's end is read after the
+// file.
+Result<bool> Capturer::State::lacks_written_back(const WalExtent& wal) {
+    std::set<Pgno> lacking;
+    std::optional<WalIndexHeader> now;
+    for (uint32_t number = 1; number <= wal.backfilled || !lacking.empty(); ++number) {
+        if (!now || number > wal.backfilled) now = read_wal_index_header(index);
+        if (!now) return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
+        if (now->salt != wal.salt) return false;
+        if (number > now->max_frame) break;
+        Bytes page(now->page_bytes), frame(kWalFrameHeaderBytes + page.size());
+        TANIST_TRY(handle.read_wal(wal_frame_offset(number, now->page_bytes), frame));
+        const WalFrameHeader header = decode_wal_frame_header(frame);
+        TANIST_TRY(handle.read_db(uint64_t{header.pgno.value - 1} * page.size(), page));
+        lacking.erase(header.pgno);
+        if (number <= wal.backfilled &&
+            !std::ranges::equal(page, ByteView(frame).last(page.size())))
+            lacking.insert(header.pgno);
+        if (header.db_pages != 0)
+            lacking.erase(lacking.upper_bound(Pgno(header.db_pages)), lacking.end());
+    }
+    return !lacking.empty();
+}
+
 // The change since the last engine. A change that a checkpoint may explain counts as `none`.
 FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
     const ControlPrimaryFile& shown = control->primary_file;
@@ -130,8 +157,10 @@ FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
         // No checkpoint sets the time back, as `cp -p` of a backup does.
         const bool went_back =
             wal.frames > 0 && !options.after_boot && file->modified_ns < shown.modified_ns;
-        if (!is_explained || *is_explained)
-            return went_back ? FileChange::unknown : FileChange::none;
+        if (!is_explained || *is_explained) {
+            const Result<bool> lacks = lacks_written_back(wal);
+            return went_back || (lacks && *lacks) ? FileChange::unknown : FileChange::none;
+        }
     }
     // A WAL that was written or copied since may belong to this file.
     const bool wal_is_older = wal.frames > 0 && wal.frames == end.frame &&
@@ -166,7 +195,6 @@ FileChange Capturer::State::compare_file() {
 void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     file_change = change;
     restored_at = at;
-    gap_after_wal.reset();
     change_is_synced = false;
     Bytes bytes;
     ByteWriter out(bytes);
@@ -199,9 +227,14 @@ void Capturer::State::resume_from_change() {
 // Call after a gap was appended. If this fails, the next start logs another one.
 void Capturer::State::forget_change() {
     if (file_change != FileChange::unknown) return;
-    if (gap_after_wal == wal_extent().value_or(WalExtent{}).salt) return;
+    // A sync reads a written-back page from the WAL, but SQLite reads it from the file.
+    const WalExtent wal{{known.wal.salt1, known.wal.salt2},
+                        known.wal.frame,
+                        read_checkpoint_info(index).backfilled};
+    const Result<bool> lacks = lacks_written_back(wal);
     gap_after_wal.reset();
-    if (!log.publish() || !log.sync()) return;
+    if (!lacks || *lacks) gap_after_wal = wal.salt;
+    if (gap_after_wal || !log.publish() || !log.sync()) return;
     static_cast<void>(remove_path(Layout(handle.path()).changed()));
     file_change = FileChange::none;
 }
@@ -218,8 +251,6 @@ FileChange Capturer::State::check_file(bool in_use) {
             end != file_checked_at && !is_other_file(handle.path() + "-wal", wal_inode) &&
             options.overwrites->wal_is_newer(handle.path(), file_checked_ns, in_use);
         record_change(found, is_joined ? WalExtent{} : end);
-        // A sync reads the frames that were written back, but the restored file may lack them.
-        if (end.backfilled > 0) gap_after_wal = end.salt;
         if (end.frames > 0) control.set_notice(Topic::restore, kRestoredInUse);
         file_seen.reset();
     } else if (found == FileChange::unknown && file_change == FileChange::none) {

@@ -93,6 +93,7 @@ struct Capturer::State {
     void see_file();
     void publish_file() const;
     Result<bool> may_be_checkpointed(const WalExtent& since);
+    Result<bool> lacks_written_back(const WalExtent& wal);
     FileChange compare_with_published(const WalExtent& wal);
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();
