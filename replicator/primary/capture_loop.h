@@ -105,8 +105,11 @@ class CaptureLoop {
     std::optional<Lsn> capture_now(bool is_awaited);
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
+    // refused: a new connection would not get the engine's -wal and -shm. A mark that it writes
+    // would destroy commits, or miss the programs.
+    Status check_wal_is_shared();
     // refused: the file was restored under a program, and a commit would join the former WAL to it.
-    // Also if programs use a later -wal or -shm: they would miss that commit, or lose their own.
+    // Includes check_wal_is_shared().
     Status refuse_former_wal();
     FileWatch& watch() { return watch_; }
     FileUse& file_use() { return file_use_; }

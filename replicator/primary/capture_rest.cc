@@ -489,12 +489,22 @@ bool CaptureLoop::wal_is_of_file() {
     return removed.ok();
 }
 
+Status CaptureLoop::check_wal_is_shared() {
+    if (options_.layout.is_group()) return ok_status();
+    const std::lock_guard lock(poll_mutex_);
+    if (!capturer_) return ok_status();
+    if (capturer_->has_former_index()) return removed_under_program("-shm");
+    const Result<FileStat> named = stat_path(options_.layout.db + "-wal");
+    if (!named && named.error().code != Errc::not_found) return named.error();
+    if (named && named->id() == TANIST_TRY(wal_.stat()).id()) return ok_status();
+    return removed_under_program("-wal");
+}
+
 Status CaptureLoop::refuse_former_wal() {
+    TANIST_TRY(check_wal_is_shared());
     const std::string& db = options_.layout.db;
     if (options_.layout.is_group()) return ok_status();
     const std::lock_guard lock(poll_mutex_);
-    const KnownWal captured{.wal = control_->wal_inode, .index = control_->index_inode};
-    if (capturer_) TANIST_TRY(refuse_later_wal(db, captured));
     if (!wal_is_ours() || is_missing_or_empty(db + "-wal")) return ok_status();
     const Result<FileStat> found = stat_path(db);
     const bool is_moved = moved_lock_.is_open() || (found && found->id() != file_lock_.id());

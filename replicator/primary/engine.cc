@@ -556,6 +556,7 @@ Status Engine::sync_log() {
 
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }
 
+Status Engine::check_wal_is_shared() { return state_->capture->check_wal_is_shared(); }
 Status Engine::refuse_former_wal() { return state_->capture->refuse_former_wal(); }
 
 void Engine::keep_open(bool keeps) { state_->capture->keep_open(keeps); }

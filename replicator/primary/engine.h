@@ -74,6 +74,7 @@ class Engine {
     // The same for the archive. If it still lacks commits, the daemon's log has a warning.
     void await_archive(Nanos patience);
     void keep_open(bool keeps);        // see CaptureLoop
+    Status check_wal_is_shared();      // see CaptureLoop
     Status refuse_former_wal();        // see CaptureLoop
     Status settle_under_write_lock();  // see Capturer
     void append_barrier();             // appends an EPOCH record of this epoch soon

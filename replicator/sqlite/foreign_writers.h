@@ -32,10 +32,10 @@ bool is_other_file(const std::string& path, uint64_t inode);
 struct KnownWal {  // inodes
     uint64_t wal = 0;
     uint64_t index = 0;
-    bool has_frames = false;  // an empty -wal then cannot take its place
 };
 // refused: one of these files was removed, and later programs use another one.
 Status refuse_later_wal(const std::string& db, KnownWal ours);
+Error removed_under_program(const std::string& suffix);  // that refusal
 
 // The other processes that have a database open with a removed WAL. Their close may write that WAL
 // over the file, and delete the present one.

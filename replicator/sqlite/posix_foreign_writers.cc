@@ -174,11 +174,13 @@ bool is_other_file(const std::string& path, uint64_t inode) {
 // A reader makes an empty WAL, too.
 Status refuse_later_wal(const std::string& db, KnownWal ours) {
     const bool has_index = is_other_file(db + "-shm", ours.index);
-    const bool has_wal = is_other_file(db + "-wal", ours.wal) &&
-                         (ours.has_frames || !is_missing_or_empty(db + "-wal"));
+    const bool has_wal = is_other_file(db + "-wal", ours.wal) && !is_missing_or_empty(db + "-wal");
     if (!has_index && !has_wal) return ok_status();
-    const std::string file = has_index ? "-shm" : "-wal";
-    return refused("the " + file +
+    return removed_under_program(has_index ? "-shm" : "-wal");
+}
+
+Error removed_under_program(const std::string& suffix) {
+    return refused("the " + suffix +
                    " was removed under a program, so later programs are not replicated; "
                    "end all programs that have the database open");
 }

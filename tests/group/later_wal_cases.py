@@ -1,7 +1,7 @@
 """The role changes while a program uses another -shm or -wal than the engine."""
 from groups import *
 from hidden_restore_cases import removed_under_the_engine
-from sync_cases import A, B
+from sync_cases import A, B, set_up
 
 
 def demotion_saves_commit(lab, *suffixes):
@@ -31,3 +31,11 @@ def a_fence_overwrites_no_commit_beside_a_later_shm(lab):
     said = str(lab.tanist('fence', A))
     db.close(), shows(B, 1, 2, 3), eventually(lambda: is_read_only(A))
     assert '-shm was removed' in said
+
+
+@case
+def a_fence_destroys_no_commit_of_a_removed_wal(lab):
+    create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-wal'))  # the first sync has ended
+    insert(db := stock(A).thing, 2), shows(B, 1, 2), os.remove(A + '-wal')
+    assert '-wal was removed' in lab.must('fence', A)['stock_processes']
+    db.close(), eventually(lambda: 'every write is refused' in lab.problems(A)), shows(A, 1, 2), shows(B, 1, 2)

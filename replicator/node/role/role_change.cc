@@ -397,7 +397,7 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    TANIST_TRY(site_.check_wal_is_shared());
+    TANIST_TRY(role_.engine()->check_wal_is_shared());
     // The successor may be held or stopped by now, or have a failed disk, and no election follows.
     // The successor must sync and apply the whole log before the release, so a new record tests it.
     if (!is_fenced() && !site_.host.epoch_guard().votes())
@@ -449,7 +449,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     }
     const bool hands_over = hold.has_value();
     if (!hands_over) {
-        if (const Status shared = site_.check_wal_is_shared(); !shared) {
+        if (const Status shared = role_.engine()->check_wal_is_shared(); !shared) {
             role_.engine()->keep_open(false);  // it must leave the removed files
             return shared;
         }

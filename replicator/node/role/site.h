@@ -8,7 +8,6 @@
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/shm/control_block.h"
-#include "replicator/sqlite/foreign_writers.h"
 #include "replicator/sqlite/sqlite_api.h"
 
 namespace tanist {
@@ -34,14 +33,6 @@ struct Site {
     Result<WriteHold> hold_writers(Nanos patience) const {
         // The path may have another file by now, which must not get the former one's WAL.
         return WriteHold::take(api, layout.db, patience, {.checkpoints_at_close = false});
-    }
-    // refused: programs use another -wal or -shm than the engine. No hold blocks them, and the log
-    // lacks their commits. Requires: an engine runs.
-    Status check_wal_is_shared() const {
-        if (layout.is_group() || control->at_rest != 0) return ok_status();
-        return refuse_later_wal(layout.db, {.wal = control->wal_inode,
-                                            .index = control->index_inode,
-                                            .has_frames = control.captured().frame != 0});
     }
 };
 
