@@ -107,15 +107,30 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
 
+void add_warning(PromotionPlan& plan, const std::string& warning) {
+    const std::string earlier = text(plan.json, "warning");
+    plan.json["warning"] = earlier + (earlier.empty() ? "" : "; also, ") + warning;
+}
+
+// A fence is also incomplete if its file was replaced. This replica would follow that file when the
+// programs end, so the promotion must come first.
+void warn_of_incomplete_fence(PromotionPlan& plan, const PolledStatus& answer) {
+    if (!answer.fence_lacks_mark) return;
+    add_warning(plan,
+                "the fence of " + answer.endpoint +
+                    " is incomplete, so programs without the extension may still commit there; "
+                    "after the promotion, end them, and see `tanist diverged list` there");
+}
+
 // Force lowers k, and only the primary's own `ack` raises it again: see with_k_again().
 void warn_of_lost_rule(PromotionPlan& plan, const failover::Config& config, const AckRule& own) {
     const auto replicas = std::ranges::count(plan.answering, false, &Member::witness);
     const bool keeps_rule =
         own.level >= AckLevel::durable && (own.majority || own.replicas >= config.sync_k);
     if (plan.can_open || replicas >= config.sync_k || keeps_rule) return;
-    plan.json["warning"] = "force ends the voters' ack=durable:" + std::to_string(config.sync_k) +
-                           ", even if the replicas return; to keep it, give every data node that "
-                           "setting and restart it";
+    add_warning(plan, "force ends the voters' ack=durable:" + std::to_string(config.sync_k) +
+                          ", even if the replicas return; to keep it, give every data node that "
+                          "setting and restart it");
 }
 
 // `counts_alone`: a confirmed commit may be on this member only.
@@ -235,6 +250,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
+        warn_of_incomplete_fence(plan, answer);
         if (follows_another(answer)) plan.promising.push_back(members[i]);
         // Such a voter grants no vote, and nobody could be promoted instead.
         if (!config.manual() && answer.log_end > end && !answer.leads &&
@@ -400,6 +416,7 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     if (asked.dry_run) return ok_status();
     const std::string why = why_refused(plan, asked, !elections_.manual());
     if (!why.empty()) return refused(why);
+    if (plan.json.contains("warning")) begun.result["warning"] = plan.json["warning"];
     const bool forced = asked.force && asked.accept_loss;
     const std::string& word = asked.asserted;
     TANIST_TRY(audit_begun(begun, ", by vote" + (word.empty() ? "" : ", asserted dead: " + word)));

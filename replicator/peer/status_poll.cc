@@ -180,6 +180,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     // With manual failover nothing else shows that its log has lost records.
     if (!into.whole && into.applied > into.log_end.lsn) into.suspect = true;
     into.open = into.role == "primary" && at(json, "lease") != 0;
+    into.fence_lacks_mark = flag(json, "fence_lacks_mark");
     into.opening = flag(json, "opening");
     into.has_unpacked_commits = number(at(json, "databases"), "pending") != 0 &&
                                 number(at(json, "data_at_risk"), "transactions") != 0;

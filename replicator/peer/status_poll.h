@@ -35,6 +35,7 @@ struct PolledStatus {
     bool superseded = false;            // it is about to become a replica
     bool open = false;                  // it takes writes
     bool opening = false;               // despite `open`, no writes since its last promotion
+    bool fence_lacks_mark = false;      // programs without the extension may still write
     bool blocks_election = false;       // its disk fails, and its log may lack its commits
     bool has_unpacked_commits = false;  // a group's files may be ahead of log_end
     bool lacks_commits = false;         // see failover::LogState

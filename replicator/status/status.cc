@@ -430,6 +430,7 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
         add_problem(json, "fenced", superseded_advice(layout));
     else if (role == Role::fenced && (!json.contains("set_back") || control->fence_lacks_mark != 0))
         add_problem(json, "fenced", fence_advice(control, layout));
+    if (role == Role::fenced && control->fence_lacks_mark != 0) json["fence_lacks_mark"] = true;
     add_problem(json, "archive", why_unarchived(control, layout, role));
     add_problem(json, "settings", why_rule_is_old(control, layout, role));
     add_notice(json, describe_unread_settings(control, layout));

@@ -123,3 +123,19 @@ def a_stopped_primary_removes_no_voter_that_its_election_needs(lab):
     lab.kill(leader, dead)
     assert 'too few voters answer to elect it' in refusal(lab, 'members', 'remove', leader, lab.endpoint(needed))
     lab.must('members', 'remove', leader, lab.endpoint(dead)), lab.start(leader), lab.leader()
+
+
+@case
+def a_promotion_warns_of_an_incomplete_fence(lab):
+    two_nodes(lab), (db := stock(A).thing).execute('BEGIN'), insert(db, 2), lab.must('fence', A)
+    assert 'is incomplete' in lab.must('promote', B, '--yes')['warning']
+    db.execute('COMMIT'), db.close(), eventually(lambda: lab.must('diverged', 'list', A)['diverged']), shows(A, 1)
+
+
+@case
+def a_fence_is_incomplete_while_it_waits_for_a_writer(lab):
+    two_nodes(lab), (db := stock(A).thing).execute('BEGIN'), insert(db, 2), (fence := beside(lab.must, 'fence', A))
+    assert 'may still write' in eventually(lambda: lab.must('status', A)['problems'].get('fenced'))
+    assert 'is incomplete' in lab.must('promote', B, '--dry-run')['plan']['warning']
+    db.execute('COMMIT'), fence.result(), lab.must('fence', A)
+    assert 'warning' not in lab.must('promote', B, '--yes') and values(B) == [1, 2]

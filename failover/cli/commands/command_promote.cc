@@ -57,6 +57,7 @@ void print_promoted(const std::string& target, const Json& result) {
             "  NOT FENCED: too few members know the new epoch. Start the old primary only while " +
             target + " runs.");
     }
+    if (result.contains("warning")) print_line("  WARNING: " + text(result, "warning"));
     if (flag(result, "still_fenced"))
         print_line("  STILL FENCED: this node refuses writes until `tanist unfence`.");
     if (flag(result, "degraded"))

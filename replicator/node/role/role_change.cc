@@ -227,6 +227,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     if (!already) {
         TANIST_TRY(audit(site_.layout, {who, "fence", site_.layout.db, "begun"}));
     }
+    if (role_.file().role != Role::fenced) site_.control->fence_lacks_mark.store(1);
     // Processes with the extension obey the control block at once, so set it first.
     role_.show(Role::fenced);
     NodeFile next = role_.file();
