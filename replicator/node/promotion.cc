@@ -165,6 +165,17 @@ void await_logged(const Site& site, const Member& member, Position end, PolledSt
     }
 }
 
+std::string refusal_beside(const PolledStatus& answer) {
+    if (answer.role == "fenced") {
+        return answer.endpoint +
+               " is fenced, but stays the elected primary; run tanist switchover there, or stop "
+               "its daemon";
+    }
+    return answer.endpoint + " is a living primary; " +
+           (answer.votes ? "run tanist switchover there" : "fence it there first (tanist fence)") +
+           ", or stop its daemon and its applications";
+}
+
 // A member that was not asked may know a living primary.
 void weigh_unasked(PromotionPlan& plan, std::span<const PolledStatus> answers) {
     if (const Status asked = check_asked(answers); !asked) plan.impossible = asked.error().message;
@@ -276,12 +287,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         highest = std::max(highest, answer.epoch);
         // With automatic failover a node may have the primary's role and hold no epoch, for example
         // after a pause.
-        if (answer.votes ? answer.leads : answer.open) {
-            plan.impossible = answer.endpoint + " is a living primary; " +
-                              (answer.votes ? "run tanist switchover there"
-                                            : "fence it there first (tanist fence)") +
-                              ", or stop its daemon and its applications";
-        }
+        if (answer.votes ? answer.leads : answer.open) plan.impossible = refusal_beside(answer);
         weigh_log(plan, answer, end,
                   config.manual() && is_primary_outside(elections_.list(), elections_.self()));
     }

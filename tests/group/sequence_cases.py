@@ -139,3 +139,11 @@ def a_fence_is_incomplete_while_it_waits_for_a_writer(lab):
     assert 'is incomplete' in lab.must('promote', B, '--dry-run')['plan']['warning']
     db.execute('COMMIT'), fence.result(), lab.must('fence', A)
     assert 'warning' not in lab.must('promote', B, '--yes') and values(B) == [1, 2]
+
+
+@case
+def a_promotion_says_that_a_fenced_voter_stays_elected(lab):
+    old, new, _ = elect(lab, 'abc', 'durable:1')
+    lab.must('fence', old)
+    assert 'is fenced, but stays' in refusal(lab, 'promote', new, '--yes')
+    lab.must('switchover', old, '--to', new), insert(lab.connect(new + '/x.db'), 1), shows(old + '/x.db', 1)
