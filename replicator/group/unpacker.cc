@@ -412,6 +412,12 @@ FileCopy& Unpacker::copy_of(const std::string& name) {
 void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
     const FileCopy& copy = *open_.at(name).copy;
     ledger_.set(name, copy.known());
+    if (copy.known().has_other_writer && control_.notice(Topic::other_writer).empty()) {
+        control_.set_notice(
+            Topic::other_writer,
+            "another program has checkpointed or written " + name +
+                ", so its commits apply more slowly; stop that, and restart this daemon");
+    }
     if (!copy.is_doubted()) doubted_.erase(name);
     Behind& behind = behind_.at(name);
     if (!outcome) {

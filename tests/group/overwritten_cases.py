@@ -246,3 +246,11 @@ def a_torn_read_of_the_wal_index_packs_no_half_of_a_commit(lab):
     insert(db, 4), db.execute('PRAGMA wal_checkpoint'), daemon.send_signal(signal.SIGCONT)  # that skips the page of t
     shows(B, 1, 2, 3, 4)
     assert count_changes() == before + 1
+
+
+@case
+def the_status_names_a_file_that_a_reader_has_checkpointed(lab):
+    create(A, 1), lab.cluster(), (db := lab.waiting(A, 'applied:1'))
+    eventually(lambda: insert(db, 2) or run(B, 'PRAGMA wal_checkpoint') or 'written x.db' in lab.must('status', 'b')['notice'])
+    lab.stop('b'), lab.start('b'), insert(db, 3)
+    assert 'x.db' not in lab.must('status', 'b')['notice']
