@@ -13,7 +13,7 @@ namespace tanist {
 // Registers the VFS under its name, as the default, and in the place of "unix". ATTACH looks the
 // connection's VFS up by name, so it finds ours also on an older connection. So a replicated
 // database is replicated however it is opened. Idempotent; the VFS stays registered for the life of
-// the process. Returns an SQLite result code.
+// the process. One thread at a time. Returns an SQLite result code.
 int register_vfs();
 // The name that opens a database with the wrapped VFS alone. Requires: register_vfs() succeeded.
 const char* root_vfs_name();

@@ -143,12 +143,13 @@ void deliver_notes() {
 }
 
 int start_in_process(const sqlite3_api_routines* api) {
-    // Once: other threads may use the table while another connection loads the extension.
-    static std::once_flag first;
-    std::call_once(first, [&] {
+    // The threads of a pool may all load the extension at once.
+    static std::mutex mutex;
+    const std::lock_guard lock(mutex);
+    if (sqlite3_api == nullptr) {
         sqlite3_api = api;
         set_note_sink(log_to_sqlite);
-    });
+    }
     if (sqlite3_api != api) return SQLITE_MISUSE;
     const int rc = register_vfs();
     if (rc != SQLITE_OK) return rc;

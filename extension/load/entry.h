@@ -1,7 +1,7 @@
 // This folder loads the library and registers its SQL functions. It may use extension, and what
 // that may use.
 //
-// Registers Tanist with the SQLite of this process. Repeated calls do no harm.
+// Registers Tanist with the SQLite of this process. Repeated calls do no harm, from any threads.
 #pragma once
 
 struct sqlite3_api_routines;

@@ -29,6 +29,7 @@ int (*start_allocator)(void*) = nullptr;
 // False: the program has mutexes of its own, and SQLite may hold one while it starts its allocator.
 std::atomic<bool> uses_our_mutexes = false;
 std::atomic<bool> has_started = false;  // since SQLite was last started
+thread_local bool is_starting = false;
 
 int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
     host_api = api;
@@ -36,12 +37,16 @@ int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
 }
 
 // start_in_process() first runs the initialisation to its end; the outer sqlite3_initialize then
-// finds it done.
+// finds it done. Other threads must wait for the VFS, or they would open a database without it.
+// So each of them calls start_in_process(), too.
 void start_once() noexcept {
+    if (has_started || std::exchange(is_starting, true)) return;
     try {
-        if (!has_started.exchange(true)) start_in_process(host_api);
+        start_in_process(host_api);
     } catch (...) {  // the program goes on without replication
     }
+    is_starting = false;
+    has_started = true;
 }
 
 // The first request for SQLITE_MUTEX_STATIC_MAIN comes from sqlite3_initialize, with no lock held.
@@ -53,7 +58,7 @@ sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
 
 // With SQLITE_CONFIG_SINGLETHREAD, SQLite asks for no mutex, and starts its allocator next.
 int start_allocator_and_start(void* data) noexcept {
-    if (has_started || !uses_our_mutexes) return start_allocator(data);
+    if (has_started || is_starting || !uses_our_mutexes) return start_allocator(data);
     start_once();
     return SQLITE_OK;
 }

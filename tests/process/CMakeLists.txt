@@ -49,6 +49,10 @@ if(NOT TANIST_SANITIZE)
   set_property(GLOBAL APPEND PROPERTY TANIST_QUICK failing_disk)  # for group_basics
   add_executable(failing_malloc failing_malloc_main.cc)
   target_link_libraries(failing_malloc PRIVATE PkgConfig::SQLITE)
+  add_executable(two_threads two_threads_main.cc)
+  target_link_libraries(two_threads PRIVATE PkgConfig::SQLITE Threads::Threads ${CMAKE_DL_LIBS})
+  set_target_properties(two_threads PROPERTIES ENABLE_EXPORTS ON)
+  set_property(GLOBAL APPEND PROPERTY TANIST_QUICK two_threads)  # for group_basics
 endif()
 add_executable(slow_road slow_road_main.cc)
 add_dependencies(process_jitter_test slow_road)
