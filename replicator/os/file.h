@@ -23,9 +23,11 @@ namespace tanist {
 class OwnedFd {
   public:
     explicit OwnedFd(int fd = -1) : fd_(fd) {}
-    OwnedFd(OwnedFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+    OwnedFd(OwnedFd&& other) noexcept
+        : fd_(std::exchange(other.fd_, -1)), locked_by_(other.locked_by_) {}
     OwnedFd& operator=(OwnedFd other) noexcept {
         std::swap(fd_, other.fd_);
+        std::swap(locked_by_, other.locked_by_);
         return *this;
     }
     ~OwnedFd() { close(); }
@@ -34,7 +36,9 @@ class OwnedFd {
     void close();
 
   private:
+    friend class File;
     int fd_;
+    int locked_by_ = 0;  // the process that has taken a lock with File::try_lock()
 };
 
 // Returns `fd`, or a copy above 2 in its place; -1 with errno. A program may have closed its
@@ -111,7 +115,8 @@ class File {
     // False if the path of an open file is known to lead to no file, or to another one.
     bool is_in_place() const;
     Result<File> duplicate() const;  // another descriptor of the same open file
-    // flock(2). False: another open file description holds the lock.
+    // flock(2). False: another open file description holds the lock. This process's close ends the
+    // lock, also if another thread has forked a child that keeps the descriptor.
     Result<bool> try_lock(bool exclusive);
     void unlock();
     int fd() const { return fd_.get(); }

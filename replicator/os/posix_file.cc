@@ -178,10 +178,10 @@ Status File::check_trusted() const {
 }
 
 void OwnedFd::close() {
+    if (fd_ >= 0 && locked_by_ != 0 && locked_by_ == ::getpid()) ::flock(fd_, LOCK_UN);
     // Linux has released the descriptor even after EINTR. A second close() could close another
     // thread's file.
-    if (fd_ >= 0) ::close(fd_);
-    fd_ = -1;
+    if (fd_ >= 0) ::close(std::exchange(fd_, -1));
 }
 
 Result<size_t> File::read_at(uint64_t offset, MutableBytes out) const {
@@ -313,10 +313,10 @@ bool File::is_in_place() const {
 }
 
 Result<bool> File::try_lock(bool exclusive) {
-    if (TEMP_FAILURE_RETRY(::flock(fd(), (exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB)) == 0)
-        return true;
-    if (errno == EWOULDBLOCK) return false;
-    return os_error("lock", path_, errno);
+    if (TEMP_FAILURE_RETRY(::flock(fd(), (exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB)) != 0)
+        return errno == EWOULDBLOCK ? Result<bool>(false) : os_error("lock", path_, errno);
+    fd_.locked_by_ = ::getpid();
+    return true;
 }
 
 void File::unlock() { ::flock(fd(), LOCK_UN); }

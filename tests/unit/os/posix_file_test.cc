@@ -75,6 +75,15 @@ TEST_CASE("file: an exclusive lock keeps others out until it is released") {
     CHECK(*a.try_lock(true));
 }
 
+TEST_CASE("file: a close ends the lock although another descriptor shares it, as after a fork") {
+    TempDir dir;
+    File a = *File::open(dir.path("a"), File::Mode::create);
+    const File inherited = *a.duplicate();
+    CHECK(*a.try_lock(true));
+    File(std::move(a)).close();
+    CHECK(*File::open(dir.path("a"), File::Mode::write)->try_lock(true));
+}
+
 TEST_CASE("file: a moved file has one owner") {
     TempDir dir;
     File a = *File::open(dir.path("a"), File::Mode::create);
