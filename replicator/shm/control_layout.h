@@ -257,7 +257,7 @@ enum class Topic : uint32_t {
     deletion = 27,        // all expired copies are deleted
     checksums = 28,       // only the next role
     commands = 29,        // the admin socket is open
-    other_writer = 30,    // only the next role
+    other_writer = 31,    // only the next role
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.
