@@ -158,7 +158,8 @@ Status FileView::read_index(FilePlace& place) const {
 
 Result<WalHeader> FileView::read_wal_header() const {
     uint8_t bytes[kWalHeaderBytes];
-    if (const Status read = wal_.read_exactly_at(0, bytes); !read) return why_unread(read.error());
+    if (const Status read = wal_.read_exactly_at(0, bytes); !read)
+        return read.error().is_bad_read ? read.error() : changed();
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header && header->salt == place_.wal.salt ? header : changed();
 }

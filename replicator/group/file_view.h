@@ -144,8 +144,10 @@ class FileView {
     Status commit_mark(bool marked);
     Status write_mark(bool marked, FilePlace& known);
     Error changed() const;
-    // A short read means that a program has cut the file. A fault of the disk keeps its cause.
-    Error why_unread(const Error& error) const { return error.is_bad_read ? error : changed(); }
+    // For the wal-index, which a program may have cut. Always busy: a switchover must wait.
+    Error why_unread(const Error& error) const {
+        return error.is_bad_read ? Error{Errc::busy, error.message} : changed();
+    }
 
     const SqliteApi& api_;
     const std::string path_;

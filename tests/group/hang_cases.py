@@ -52,6 +52,17 @@ def an_unreadable_wal_index_passes_for_no_lock(lab):
 
 
 @case
+def a_new_database_with_an_unreadable_wal_index_stops_a_switchover(lab):
+    with lab.failing_disk(READS_FAIL='fail'):
+        create(A), lab.cluster()
+    os.symlink('a/y.db-shm', 'fail')
+    with lab.hanging_thread('a', 'pack'):
+        create('a/y.db'), insert(db := stock('a/y.db').thing, 1)
+    eventually(lambda: lab.databases('a')['problems'])
+    assert 'y.db' in str(lab.tanist('switchover', 'a').get('error'))
+
+
+@case
 def a_held_back_commit_fails_as_soon_as_a_gap_takes_it_back(lab):
     create(A), set_up(lab), (logged := lambda: b''.join(open(path, 'rb').read() for path in glob.glob(A + '-tanist/log/0*')))
     writer = program(lab, "PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='1h'; INSERT INTO t VALUES(1)", "INSERT INTO t VALUES('held back')")
