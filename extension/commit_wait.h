@@ -60,8 +60,8 @@ class CommitWait {
         asked_at_ = boot_now();
     }
     void failed() { failed_at_ = boot_now(); }  // this file has failed a COMMIT
-    // True if this file has failed a COMMIT since `other` was last asked to write.
-    bool failed_after(const CommitWait& other) const { return failed_at_ > other.asked_at_; }
+    Instant asked_at() const { return asked_at_; }
+    Instant failed_at() const { return failed_at_; }
     // Call before a writer takes WRITE. SQLITE_OK; kRuleImpossible; or SQLITE_BUSY while the engine
     // has not yet compared the database with its log in this boot.
     int may_begin(DatabaseFile& file);

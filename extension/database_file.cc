@@ -585,10 +585,10 @@ Status activate(sqlite3* db, DatabaseFile& file) {
     return activate_files(file);
 }
 
-DatabaseFile* database_of(sqlite3* db, const char* schema) {
-    DatabaseFile* file = nullptr;
-    const int rc = sqlite3_file_control(db, schema, kFileControlDatabase, &file);
-    return rc == SQLITE_OK ? file : nullptr;
+bool with_database(sqlite3* db, const char* schema, DatabaseUse use) {
+    const int rc = sqlite3_file_control(db, schema, kFileControlDatabase, &use);
+    if (rc == SQLITE_NOMEM) throw std::bad_alloc();
+    return rc == SQLITE_OK;
 }
 
 }  // namespace tanist

@@ -205,8 +205,10 @@ Status activate_files(DatabaseFile& file);
 // Opens the WAL through `db`, the newly opened connection, then calls activate_files().
 Status activate(sqlite3* db, DatabaseFile& file);
 
-// The DatabaseFile under a connection's schema, or null.
-DatabaseFile* database_of(sqlite3* db, const char* schema);
+// Calls `use` with the DatabaseFile of a connection's schema. False: there is none. The connections
+// of a shared cache have one file, and SQLite holds the cache's mutex only during this call.
+using DatabaseUse = std::function<void(DatabaseFile&)>;
+bool with_database(sqlite3* db, const char* schema, DatabaseUse use);
 
 // Tells the operator: through sqlite3_log, and through the engine's log, which the status shows.
 void log_line(DatabaseFile& file, const std::string& sentence);

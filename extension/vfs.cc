@@ -181,8 +181,7 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
     DatabaseFile& db = database(file);
     switch (op) {
         case kFileControlDatabase:
-            *static_cast<DatabaseFile**>(argument) = &db;
-            return SQLITE_OK;
+            return run_use(db, argument);
         case SQLITE_FCNTL_PERSIST_WAL:
             // Whatever the program asks for: an engine needs the WAL after the last close, and a
             // group's daemon would take it for that of a killed program.

@@ -32,10 +32,7 @@ int refused_check_reserved_lock(sqlite3_file*, int* held) noexcept {
 }
 int refused_control(sqlite3_file* file, int op, void* argument) noexcept {
     DatabaseFile& db = database(file);
-    if (op == kFileControlDatabase) {
-        *static_cast<DatabaseFile**>(argument) = &db;
-        return SQLITE_OK;
-    }
+    if (op == kFileControlDatabase) return run_use(db, argument);
     if (op != SQLITE_FCNTL_PRAGMA) return SQLITE_NOTFOUND;
     static_cast<char**>(argument)[0] = sqlite3_mprintf("%s", db.refusal.c_str());
     return SQLITE_CANTOPEN;
@@ -91,6 +88,13 @@ int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db) {
     wrapped(file)->database = db.release();
     file->pMethods = &kRefusedMethods;
     return SQLITE_OK;
+}
+
+int run_use(DatabaseFile& db, void* use) noexcept {
+    return guarded(SQLITE_NOMEM, [&] {
+        (*static_cast<DatabaseUse*>(use))(db);
+        return SQLITE_OK;
+    });
 }
 
 int sync_watched(DatabaseFile& db, sqlite3_file* real, int flags) noexcept {

@@ -37,6 +37,8 @@ int guarded(int failed, Body body) noexcept {
 
 // Returns `rc`. Each method that can fail a COMMIT gives its result to this function.
 int commit_step_ended(DatabaseFile& db, int rc) noexcept;
+// Answers kFileControlDatabase.
+int run_use(DatabaseFile& db, void* use) noexcept;
 // Deletes the DatabaseFile of a main database's file that is being closed.
 int forget_database(sqlite3_file* file) noexcept;
 // Makes `file` answer each use with db->refusal. Returns SQLITE_OK.

@@ -32,7 +32,8 @@ constexpr int kOldestSqlite = 3014000;
 // Path of the schema's database if the connection can write it and it is not opened through our
 // VFS, else "".
 std::string plain_database(sqlite3* db, const char* schema) {
-    if (database_of(db, schema) != nullptr || sqlite3_db_readonly(db, schema) != 0) return "";
+    if (with_database(db, schema, [](DatabaseFile&) {}) || sqlite3_db_readonly(db, schema) != 0)
+        return "";
     const char* name = sqlite3_db_filename(db, schema);
     return name != nullptr ? name : "";
 }
@@ -77,7 +78,6 @@ Status check_opened_before(sqlite3* db) {
 }
 
 // With a shared cache SQLite opens the file once, so the VFS never sees a later connection's URI.
-// Another connection may be using `file` now, so nothing in it is changed.
 void warn_of_shared_cache(const DatabaseFile& file) {
     static std::atomic_flag has_warned;
     if (has_warned.test_and_set()) return;
@@ -95,11 +95,12 @@ int connection_opened(sqlite3* db, char** sentence, const sqlite3_api_routines*)
     try {
         const int rc = register_functions(db);
         if (rc != SQLITE_OK) return rc;
-        DatabaseFile* file = database_of(db, "main");
-        if (file != nullptr && file->is_main) warn_of_shared_cache(*file);
-        const Status done = file == nullptr         ? check_plain(db)
-                            : file->refusal.empty() ? activate(db, *file)
-                                                    : Status(Error{Errc::refused, file->refusal});
+        Status done = ok_status();
+        const bool is_ours = with_database(db, "main", [&](DatabaseFile& file) {
+            if (file.is_main) warn_of_shared_cache(file);
+            done = file.refusal.empty() ? activate(db, file) : refused(file.refusal);
+        });
+        if (!is_ours) done = check_plain(db);
         if (done.ok()) return SQLITE_OK;
         if (sentence != nullptr) {
             *sentence = sqlite3_mprintf("%s", done.error().message.c_str());

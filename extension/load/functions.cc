@@ -20,32 +20,43 @@ constexpr char kNotDirect[] =
     "a function of Tanist that sets or waits was called during another statement; call it by a "
     "SELECT of its own";
 
-using Answer = Result<std::string> (*)(DatabaseFile&, sqlite3*);
-
-Result<std::string> position_answer(DatabaseFile& file, sqlite3*) { return position_text(file); }
-Result<std::string> role_answer(DatabaseFile& file, sqlite3*) { return role_text(file); }
-// Some drivers hide the error's code. So the answer is of the file that has failed the last COMMIT.
-Result<std::string> last_commit_answer(DatabaseFile& main, sqlite3* db) {
-    std::vector<const CommitWait*> all = {&main.commits};
-    for (int index = 1; const char* schema = schema_name(db, index); ++index)
-        if (const DatabaseFile* file = database_of(db, schema)) all.push_back(&file->commits);
-    for (const CommitWait* one : all) {
-        if (std::ranges::all_of(all, [&](auto* other) { return one->failed_after(*other); }))
-            return std::string(to_string(one->last()));
-    }
-    return std::string(to_string(main.commits.last()));
+Result<std::string> ask_main(sqlite3* db, auto question) {
+    Result<std::string> answer = refused(kNotReplicated);
+    with_database(db, "main", [&](DatabaseFile& file) { answer = question(file); });
+    return answer;
 }
-Result<std::string> primary_answer(DatabaseFile& file, sqlite3*) { return primary_text(file); }
-Result<std::string> status_answer(DatabaseFile& file, sqlite3*) { return status_text(file); }
 
-template <Answer kAnswer>
+void give(sqlite3_context* context, const Result<std::string>& answer) {
+    if (!answer.ok()) return sqlite3_result_error(context, answer.error().message.c_str(), -1);
+    sqlite3_result_text(context, answer->c_str(), -1, SQLITE_TRANSIENT);
+}
+
+Result<std::string> position_answer(sqlite3* db) { return ask_main(db, position_text); }
+Result<std::string> role_answer(sqlite3* db) { return ask_main(db, role_text); }
+Result<std::string> primary_answer(sqlite3* db) { return ask_main(db, primary_text); }
+Result<std::string> status_answer(sqlite3* db) { return ask_main(db, status_text); }
+
+// Some drivers hide the error's code. So the answer is of the file that has failed the last COMMIT.
+Result<std::string> last_commit_answer(sqlite3* db) {
+    std::vector<std::pair<Instant, LastCommit>> files;
+    Instant last_asked;
+    const auto collect = [&](const DatabaseFile& file) {
+        files.emplace_back(file.commits.failed_at(), file.commits.last());
+        last_asked = std::max(last_asked, file.commits.asked_at());
+    };
+    if (!with_database(db, "main", collect)) return refused(kNotReplicated);
+    for (int index = 1; const char* schema = schema_name(db, index); ++index)
+        with_database(db, schema, collect);
+    for (const auto& [failed_at, last] : files) {
+        if (failed_at > last_asked) return std::string(to_string(last));
+    }
+    return std::string(to_string(files.front().second));
+}
+
+template <Result<std::string> (*kAnswer)(sqlite3*)>
 void scalar(sqlite3_context* context, int, sqlite3_value**) noexcept {
     try {
-        DatabaseFile* file = database_of(sqlite3_context_db_handle(context), "main");
-        if (file == nullptr) return sqlite3_result_error(context, kNotReplicated, -1);
-        const auto answer = kAnswer(*file, sqlite3_context_db_handle(context));
-        if (!answer.ok()) return sqlite3_result_error(context, answer.error().message.c_str(), -1);
-        sqlite3_result_text(context, answer->c_str(), -1, SQLITE_TRANSIENT);
+        give(context, kAnswer(sqlite3_context_db_handle(context)));
     } catch (...) {
         sqlite3_result_error_nomem(context);
     }
@@ -69,21 +80,19 @@ bool is_called_by_application(sqlite3* db, const std::string& name) {
 template <const char* kName>
 void setting(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
     try {
-        DatabaseFile* file = database_of(sqlite3_context_db_handle(context), "main");
-        if (file == nullptr) return sqlite3_result_error(context, kNotReplicated, -1);
-        if (count > 0 && !is_called_by_application(sqlite3_context_db_handle(context), kName)) {
-            return sqlite3_result_error(context, kNotDirect, -1);
-        }
+        sqlite3* db = sqlite3_context_db_handle(context);
         const auto text_of = [](sqlite3_value* value) {
             const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(value));
             return std::string(text != nullptr ? text : "");
         };
         std::optional<std::string> value;
         if (count > 0) value = text_of(values[0]);
-        const auto answer = std::string(kName) == "wait" ? wait_position(*file, value.value_or(""))
-                                                         : commit_setting(*file, kName, value);
-        if (!answer.ok()) return sqlite3_result_error(context, answer.error().message.c_str(), -1);
-        sqlite3_result_text(context, answer->c_str(), -1, SQLITE_TRANSIENT);
+        const auto run = [&](DatabaseFile& file) -> Result<std::string> {
+            if (value && !is_called_by_application(db, kName)) return refused(kNotDirect);
+            return std::string(kName) == "wait" ? wait_position(file, value.value_or(""))
+                                                : commit_setting(file, kName, value);
+        };
+        give(context, ask_main(db, run));
     } catch (...) {
         sqlite3_result_error_nomem(context);
     }
@@ -141,8 +150,9 @@ int table_close(sqlite3_vtab_cursor* base) noexcept {
 }
 int table_filter(sqlite3_vtab_cursor* base, int, const char*, int, sqlite3_value**) noexcept {
     try {
-        DatabaseFile* file = database_of(reinterpret_cast<Table*>(base->pVtab)->db, "main");
-        cursor_of(base)->rows = file != nullptr ? at(status_of(*file), "replicas") : Json();
+        Json& rows = cursor_of(base)->rows = Json();
+        with_database(reinterpret_cast<Table*>(base->pVtab)->db, "main",
+                      [&](const DatabaseFile& file) { rows = at(status_of(file), "replicas"); });
         cursor_of(base)->at = 0;
         return SQLITE_OK;
     } catch (...) {

@@ -1,6 +1,6 @@
 """One thread of the application stands still after each of its steps: see tests/process/two_threads_main.cc."""
 from groups import *
-from sync_cases import A
+from sync_cases import A, set_up
 
 NO_SUCH_STEP = 3
 
@@ -32,3 +32,10 @@ def two_threads_load_the_extension_at_once(lab):
 @case
 def two_threads_that_start_sqlite_both_get_the_preloaded_extension(lab):
     assert rules_of_two_threads(lab, preloads=True) == {('durable:1', 'durable:1')}
+
+
+@case
+def two_threads_open_one_shared_cache_at_once(lab):
+    create(A), set_up(lab)
+    said = interleavings(lab, 'same', f'file:{A}?cache=shared&ack=durable:1&ack_timeout={PATIENCE}s', 'INSERT INTO t VALUES(1) RETURNING v')
+    assert set(itertools.chain(*said)) - {'database table is locked', 'database table is locked: t'} == {'1'}
