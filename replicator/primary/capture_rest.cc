@@ -559,6 +559,14 @@ void CaptureLoop::leave_moved_file() {
     if (is_pack) view_.lost_sync.store(true);  // the packer has the former file
     file_use_.replaced.fetch_add(1);
     control_->at_rest.store(1, std::memory_order_seq_cst);
+    // A reader's connection would be the last one, and its close writes nothing back.
+    if (would_write_back && !wal_is_ours() && file_use_.readers.load() != 0) {
+        capturer_.reset();  // its locks may block a checkpoint
+        if (const auto done = checkpoints_->checkpoint_passive(); !done) {
+            note(NoteLevel::error, "the removed -wal is not written back",
+                 {{"reason", done.error().message}});
+        }
+    }
     detach();
     if (is_other) left_stat_ = {};
 }

@@ -1,7 +1,7 @@
 """The role changes while a program uses another -shm or -wal than the engine."""
 from groups import *
 from hidden_restore_cases import removed_under_the_engine
-from sync_cases import A, B, set_up
+from sync_cases import A, B, set_up, start
 
 
 def demotion_saves_commit(lab, *suffixes):
@@ -39,3 +39,13 @@ def a_fence_destroys_no_commit_of_a_removed_wal(lab):
     insert(db := stock(A).thing, 2), shows(B, 1, 2), os.remove(A + '-wal')
     assert '-wal was removed' in lab.must('fence', A)['stock_processes']
     db.close(), eventually(lambda: 'every write is refused' in lab.problems(A)), shows(A, 1, 2), shows(B, 1, 2)
+
+
+@case
+def a_sync_costs_no_commit_of_a_removed_wal(lab):
+    create(A, 1, megabytes=30), lab.must('init', A), insert(db := stock(A).thing, 2)
+    start(lab, 'b'), lab.add(A, 'b'), start(lab, 'a')
+    reads = lambda: sum(path.endswith('x.db-wal') for path in lab.open_files('a')) > 3  # capture has three
+    eventually(lambda: reads() or 'sync is installed' in open('b.log').read())
+    os.remove(A + '-wal'), db.close(), eventually(lambda: 'moved, replaced or deleted' in open('a.log').read())
+    shows(B, 1, 2), lab.stop('a'), shows(A, 1, 2)
