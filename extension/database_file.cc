@@ -588,7 +588,7 @@ Status activate(sqlite3* db, DatabaseFile& file) {
 bool with_database(sqlite3* db, const char* schema, DatabaseUse use) {
     const int rc = sqlite3_file_control(db, schema, kFileControlDatabase, &use);
     if (rc == SQLITE_NOMEM) throw std::bad_alloc();
-    return rc == SQLITE_OK;
+    return use == nullptr;  // another VFS may answer SQLITE_OK to every file control
 }
 
 }  // namespace tanist

@@ -92,7 +92,7 @@ int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db) {
 
 int run_use(DatabaseFile& db, void* use) noexcept {
     return guarded(SQLITE_NOMEM, [&] {
-        (*static_cast<DatabaseUse*>(use))(db);
+        std::exchange(*static_cast<DatabaseUse*>(use), nullptr)(db);
         return SQLITE_OK;
     });
 }

@@ -12,7 +12,7 @@ SQLITE_EXTENSION_INIT3
 
 namespace tanist {
 
-// A file control. Files of the VFS `tanist` call its argument, a DatabaseUse.
+// A file control. Files of the VFS `tanist` call and clear its argument, a DatabaseUse.
 constexpr int kFileControlDatabase = 0x5441'4E01;
 
 // Extended codes of a refused write. `tanist_status` tells more about the reason.
