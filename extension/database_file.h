@@ -57,8 +57,13 @@ struct DatabaseFile {
     bool in_group() const { return !name_in_group.empty(); }
     PackQuestion ask_packer(bool release);  // requires: in_group(), control
     const std::string opened_as;            // SQLite derives the WAL's name from it
-    // Expires with this object.
-    const std::shared_ptr<DatabaseFile*> self = std::make_shared<DatabaseFile*>(this);
+    // Expires with this object. Any thread may read `wal_name`, also while another closes `file`.
+    struct Reference {
+        DatabaseFile* file;
+        std::string wal_name;
+    };
+    const std::shared_ptr<Reference> self =
+        std::make_shared<Reference>(Reference{this, opened_as + "-wal"});
     Settings settings;
     bool is_copy = false;  // its directory was copied here: read-only, and the settings are ignored
     bool only_if_main = false;  // only the environment asks for its replication

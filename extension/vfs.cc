@@ -38,8 +38,8 @@ sqlite3_vfs* root_vfs() { return static_cast<sqlite3_vfs*>(named_vfs.pAppData); 
 // The database that this thread locked last. A connection locks its database right before it opens
 // the WAL, so a WAL finds its database here. An exit handler may use SQLite after the thread's
 // destructors have run, so the pointer is only emptied then.
-std::weak_ptr<DatabaseFile*>& last_locked() {
-    using Weak = std::weak_ptr<DatabaseFile*>;
+std::weak_ptr<DatabaseFile::Reference>& last_locked() {
+    using Weak = std::weak_ptr<DatabaseFile::Reference>;
     alignas(Weak) thread_local char room[sizeof(Weak)];
     thread_local Weak* const weak = new (room) Weak;
     thread_local const std::unique_ptr<Weak, void (*)(Weak*)> emptied(
@@ -51,10 +51,10 @@ std::weak_ptr<DatabaseFile*>& last_locked() {
 // before the name, which is not there if a VFS above this one made the name.
 DatabaseFile* database_of_wal(std::string_view name) {
     const auto found = last_locked().lock();
-    if (found == nullptr || name != (*found)->opened_as + "-wal") return nullptr;
-    const DatabaseFile& db = **found;
+    if (found == nullptr || name != found->wal_name) return nullptr;
+    const DatabaseFile& db = *found->file;
     const bool is_another = db.lock_level == SQLITE_LOCK_NONE || db.wal != nullptr;
-    return db.in_group() && is_another ? nullptr : *found;
+    return db.in_group() && is_another ? nullptr : found->file;
 }
 
 // In locking_mode=EXCLUSIVE a connection may open its WAL long after its last lock. No gate would
