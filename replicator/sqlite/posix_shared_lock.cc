@@ -69,6 +69,17 @@ bool may_have_mounted(int process, const std::string& path) {
     });
 }
 
+Error open_error(const std::string& path) {
+    return {errno == ENOENT ? Errc::not_found : Errc::io, path + ": " + std::strerror(errno)};
+}
+
+// Keeps every connection out, also of this process. A new one locks PENDING first. False: one
+// exists, or the descriptor is read-only.
+bool lock_out_connections(int fd) {
+    struct flock all = lock_of(F_WRLCK, kPending, kOwnByte - kPending);
+    return ::fcntl(fd, F_OFD_SETLK, &all) == 0;
+}
+
 class KeptDescriptors {
   public:
     // -1: no descriptor of this file is kept.
@@ -76,7 +87,7 @@ class KeptDescriptors {
         const std::lock_guard lock(mutex_);
         for (const int fd : fds_) {
             struct stat found {};
-            if (::fstat(fd, &found) != 0) continue;
+            if (::fstat(fd, &found) != 0 || (::fcntl(fd, F_GETFL) & O_RDWR) != 0) continue;
             if (found.st_dev != file.st_dev || found.st_ino != file.st_ino) continue;
             std::erase(fds_, fd);
             return fd;
@@ -86,20 +97,22 @@ class KeptDescriptors {
     void put(int fd) {
         const std::lock_guard lock(mutex_);
         fds_.push_back(fd);
-        close_deleted();
+        close_unneeded();
     }
     void poll() {
         const std::lock_guard lock(mutex_);
-        if (polls_.allows(boot_now())) close_deleted();
+        if (polls_.allows(boot_now())) close_unneeded();
     }
 
   private:
-    void close_deleted() {
+    // A writable descriptor must go soon, because is_open_for_writing() sees it.
+    void close_unneeded() {
         std::erase_if(fds_, [](int kept) {
             struct stat found {};
             const bool is_deleted = ::fstat(kept, &found) == 0 && found.st_nlink == 0;
-            if (is_deleted) ::close(kept);
-            return is_deleted;
+            if (!is_deleted && !lock_out_connections(kept)) return false;
+            ::close(kept);
+            return true;
         });
     }
 
@@ -121,10 +134,7 @@ Result<SharedLock> SharedLock::open(const std::string& path) {
     struct stat found {};
     if (::stat(path.c_str(), &found) == 0) lock.fd_ = kept().take(found);
     if (lock.fd_ < 0) lock.fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (lock.fd_ < 0 || ::fstat(lock.fd_, &found) != 0) {
-        const Errc code = errno == ENOENT ? Errc::not_found : Errc::io;
-        return Error{code, path + ": " + std::strerror(errno)};
-    }
+    if (lock.fd_ < 0 || ::fstat(lock.fd_, &found) != 0) return open_error(path);
     lock.id_ = {found.st_dev, found.st_ino};
     return lock;
 }
@@ -150,6 +160,11 @@ SharedLock::~SharedLock() {
 bool SharedLock::others() const {
     struct flock lock = lock_of(F_WRLCK, kSharedFirst, kSharedBytes - 1);
     return ::fcntl(fd_, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+bool SharedLock::is_used() const {
+    struct flock lock = lock_of(F_WRLCK, kSharedFirst, kSharedBytes - 1);
+    return ::fcntl(fd_, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
 std::optional<int> SharedLock::user_by_another_name(const std::string& path) const {
@@ -217,13 +232,15 @@ void SharedLock::release() {
 }
 
 Result<bool> SharedLock::while_alone(const std::string& path, const std::function<Status()>& work) {
-    auto file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
-    // A new connection locks PENDING first.
-    struct flock pending = lock_of(F_WRLCK, kPending, 1);
-    if (::fcntl(file.fd(), F_OFD_SETLK, &pending) != 0) return false;
+    SharedLock writable;
+    if (!is_used()) {
+        writable.fd_ = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NONBLOCK);
+        if (!writable.is_open()) return open_error(path);
+    }
+    const bool is_alone = writable.is_open() && lock_out_connections(writable.fd_);
     release();
-    struct flock shared = lock_of(F_WRLCK, kSharedFirst, kSharedBytes);
-    if (::fcntl(file.fd(), F_OFD_SETLK, &shared) != 0) return false;
+    struct flock last = lock_of(F_WRLCK, kOwnByte, 1);  // another SharedLock may be taken
+    if (!is_alone || ::fcntl(writable.fd_, F_OFD_SETLK, &last) != 0) return false;
     TANIST_TRY(work());
     return true;
 }

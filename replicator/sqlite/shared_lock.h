@@ -44,6 +44,7 @@ class SharedLock {
     FileId id() const { return id_; }
     // True if another process has a connection that has read the database.
     bool others() const;
+    bool is_used() const;  // the same, but this process counts, too
     // If others() have the database open by another name than `path`: the pid of one of them, or 0.
     // They then do not use the wal-index of `path`. Nor does a program that is just opening the
     // database, but that counts only if the file may have another name for it.
@@ -55,7 +56,7 @@ class SharedLock {
     Status take();
     void release();
     // Releases the lock and runs `work` while no connection exists or can be opened. False: a
-    // connection exists. Requires: this process has no connection.
+    // connection exists.
     Result<bool> while_alone(const std::string& path, const std::function<Status()>& work);
 
   private:
