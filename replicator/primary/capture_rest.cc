@@ -253,10 +253,12 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     watch_.record(options_.layout.db);
     const Status taken = file_lock_.take();
     if (taken && !path_exists(options_.layout.db + "-wal")) return Use::none;
+    // A read-only or stock connection of this process shows only while the engine has none.
+    const Use use = options_.in_application && file_lock_.is_used() ? Use::others : Use::unknown;
     Status back = refuse_another_name();
     if (back) back = attach({.busy_timeout_ms = kBusyTimeoutMs});
     if (!back) detach();
-    return back ? Use::unknown : Use::none;
+    return back ? use : Use::none;
 }
 
 // Without the engine, the last close would have removed the WAL. Users may therefore restore the
