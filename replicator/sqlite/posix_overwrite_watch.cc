@@ -38,6 +38,8 @@ void await_truncation(int fd) {
 TruncationWatch::TruncationWatch(int fd) {
     void* page = ::mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE, fd, 0);
     if (page != MAP_FAILED) first_page_.reset(page, [](void* mapped) { ::munmap(mapped, 1); });
+    // A child's copy of the mapping would keep the descriptor's locks.
+    if (page != MAP_FAILED) ::madvise(page, 1, MADV_DONTFORK);
     take();
 }
 

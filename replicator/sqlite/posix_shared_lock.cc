@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -82,6 +83,21 @@ bool lock_out_connections(int fd) {
 
 class KeptDescriptors {
   public:
+    // Never destroyed: threads may use it while the process exits.
+    static KeptDescriptors& of_process() {
+        static auto* instance = new KeptDescriptors;
+        [[maybe_unused]] static const int registered =
+            ::pthread_atfork([] { instance->mutex_.lock(); }, [] { instance->mutex_.unlock(); },
+                             [] { instance->close_in_child(); });
+        return *instance;
+    }
+    // As open(2). The caller gives the descriptor to put().
+    int open(const std::string& path, int access) {
+        const std::lock_guard lock(mutex_);
+        const int fd = ::open(path.c_str(), access | O_CLOEXEC | O_NONBLOCK);
+        if (fd >= 0) all_.push_back(fd);
+        return fd;
+    }
     // -1: no descriptor of this file is kept.
     int take(const struct stat& file) {
         const std::lock_guard lock(mutex_);
@@ -105,27 +121,32 @@ class KeptDescriptors {
     }
 
   private:
+    // A child would keep the locks of these descriptors after its parent has ended.
+    void close_in_child() {
+        for (const int fd : all_) ::close(fd);
+        all_.clear();
+        fds_.clear();
+        mutex_.unlock();
+    }
     // A writable descriptor must go soon, because is_open_for_writing() sees it.
     void close_unneeded() {
-        std::erase_if(fds_, [](int kept) {
+        std::erase_if(fds_, [this](int kept) {
             struct stat found {};
             const bool is_deleted = ::fstat(kept, &found) == 0 && found.st_nlink == 0;
             if (!is_deleted && !lock_out_connections(kept)) return false;
             ::close(kept);
+            std::erase(all_, kept);
             return true;
         });
     }
 
     std::mutex mutex_;
     RateLimit polls_{1s};
-    std::vector<int> fds_;
+    std::vector<int> all_;
+    std::vector<int> fds_;  // those that no SharedLock uses
 };
 
-// Never destroyed: threads may use it while the process exits.
-KeptDescriptors& kept() {
-    static auto* instance = new KeptDescriptors;
-    return *instance;
-}
+KeptDescriptors& kept() { return KeptDescriptors::of_process(); }
 
 }  // namespace
 
@@ -133,7 +154,7 @@ Result<SharedLock> SharedLock::open(const std::string& path) {
     SharedLock lock;
     struct stat found {};
     if (::stat(path.c_str(), &found) == 0) lock.fd_ = kept().take(found);
-    if (lock.fd_ < 0) lock.fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (lock.fd_ < 0) lock.fd_ = kept().open(path, O_RDONLY);
     if (lock.fd_ < 0 || ::fstat(lock.fd_, &found) != 0) return open_error(path);
     lock.id_ = {found.st_dev, found.st_ino};
     return lock;
@@ -234,7 +255,7 @@ void SharedLock::release() {
 Result<bool> SharedLock::while_alone(const std::string& path, const std::function<Status()>& work) {
     SharedLock writable;
     if (!is_used()) {
-        writable.fd_ = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NONBLOCK);
+        writable.fd_ = kept().open(path, O_RDWR);
         if (!writable.is_open()) return open_error(path);
     }
     const bool is_alone = writable.is_open() && lock_out_connections(writable.fd_);

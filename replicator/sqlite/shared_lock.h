@@ -9,6 +9,7 @@
 // When a process closes any descriptor of a file, the kernel drops all its POSIX locks on that
 // file, including SQLite's. So descriptors are kept for the next SharedLock on the same file, and
 // are closed only after the file was deleted. Thread rule: one thread at a time.
+// A child of fork() has none of the descriptors, and must not use its parent's objects.
 #pragma once
 
 #include <cstdint>
