@@ -16,6 +16,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/this_process/process_table.h"
 #include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/primary/engine.h"
@@ -37,21 +38,14 @@ struct Hosted {
     Event never;
 };
 
-// Never destroyed: threads may use them while the process exits.
-std::mutex& hosted_mutex() {
-    static auto* mutex = new std::mutex;
-    return *mutex;
-}
-std::map<std::string, std::unique_ptr<Hosted>>& hosted() {
-    static auto* map = new std::map<std::string, std::unique_ptr<Hosted>>;
-    static int owner = process_id();
-    if (owner != process_id()) {
-        // A forked child has none of the threads, so it must not touch the inherited map.
-        map = new std::map<std::string, std::unique_ptr<Hosted>>;
-        owner = process_id();
-    }
-    return *map;
-}
+struct Engines {
+    // A child of fork() lacks the engines' threads, so it inherits nothing.
+    Engines& operator=(const Engines&) { return *this; }
+    std::map<std::string, std::unique_ptr<Hosted>> by_path;
+};
+
+std::mutex& hosted_mutex() { return process_table<Engines>().mutex; }
+auto& hosted() { return process_table<Engines>().content.by_path; }
 
 // The engines' open connections, and the process that opened them.
 std::atomic<int> connections{0};
