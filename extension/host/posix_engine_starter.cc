@@ -207,6 +207,12 @@ bool sqlite_allows_threads() {
     return has_mutex;
 }
 
+// The engine outlives the program's connections, after which the program may unload SQLite.
+void keep_sqlite_loaded() {
+    if (Dl_info info{}; ::dladdr(sqlite3_api, &info) != 0)
+        ::dlopen(info.dli_fname, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+}
+
 // Null until the engine's module is loaded.
 std::atomic<bool (*)()> ship_is_inherited{nullptr};
 
@@ -214,6 +220,7 @@ Status start_thread(const Layout& layout) {
     if (!sqlite_allows_threads()) {
         return cannot_start(layout, "this program's SQLite allows no second thread");
     }
+    keep_sqlite_loaded();
     using Start = int (*)(const sqlite3_api_routines*, const char*, NoteSink);
     const std::string module = own_directory() + "/tanist-ship.so";
     void* handle = ::dlopen(module.c_str(), RTLD_NOW | RTLD_LOCAL);
