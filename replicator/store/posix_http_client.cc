@@ -1,7 +1,13 @@
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <pthread.h>
+
+#include <atomic>
+#include <cstdlib>
 
 #include "replicator/config/trust.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/event.h"
 #include "replicator/os/owner.h"
 #include "replicator/store/http_client.h"
 
@@ -13,6 +19,36 @@ constexpr long kConnectSeconds = 10;
 constexpr long kStalledBytes = 512;
 constexpr long kStalledSeconds = 20;
 constexpr int kPollMillis = 1000;
+constexpr Nanos kExitPatience = 5s;
+constexpr uint64_t kOpenSslNoAtExit = 0x80000;  // OPENSSL_INIT_NO_ATEXIT
+
+// An application exits while its engine runs, and the TLS library then frees its state. So the exit
+// first waits until no thread works in libcurl. A thread that comes later never goes on.
+class InLibcurl {
+  public:
+    InLibcurl() { enter(); }
+    ~InLibcurl() { leave(); }
+    static void enter() {
+        [[maybe_unused]] static const bool is_registered =
+            std::atexit(await_threads) == 0 &&
+            ::pthread_atfork(nullptr, nullptr, [] { threads.store(0); }) == 0;
+        threads.fetch_add(1);
+        if (!exits.load()) return;
+        leave();
+        for (;;) pause_for(1h);
+    }
+    static void leave() { threads.fetch_sub(1); }
+
+  private:
+    static void await_threads() {
+        exits.store(true);
+        const Instant give_up = boot_now() + kExitPatience;
+        while (threads.load() != 0 && boot_now() < give_up) pause_for(1ms);
+    }
+
+    static inline std::atomic<int> threads{0};
+    static inline std::atomic<bool> exits{false};
+};
 
 struct Libcurl {
     void* library = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
@@ -43,9 +79,15 @@ struct Libcurl {
     TANIST_CURL(multi_cleanup);
     TANIST_CURL(version_info);
 #undef TANIST_CURL
+    bool initialize() {
+        // An exit handler that OpenSSL registers now would run before that of InLibcurl.
+        if (void* init = ::dlsym(library, "OPENSSL_init_crypto"))
+            reinterpret_cast<int (*)(uint64_t, const void*)>(init)(kOpenSslNoAtExit, nullptr);
+        return global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+    }
     // Older versions ignore the hash of the content that the caller gives, or cannot sign at all.
-    bool usable = complete && version_info(CURLVERSION_NOW)->version_num >= 0x075700 &&
-                  global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+    bool usable =
+        complete && version_info(CURLVERSION_NOW)->version_num >= 0x075700 && initialize();
 };
 
 const Libcurl& curl() {
@@ -156,7 +198,9 @@ class Transfer {
         curl().multi_add_handle(multi, easy_);
         int count = 0;
         while (curl().multi_perform(multi, &count) == CURLM_OK && count > 0 && stop.revents == 0) {
+            InLibcurl::leave();
             curl().multi_poll(multi, &stop, stop_fd < 0 ? 0 : 1, kPollMillis, nullptr);
+            InLibcurl::enter();
         }
         const CURLMsg* done = curl().multi_info_read(multi, &count);
         const CURLcode code = done != nullptr     ? done->data.result
@@ -188,6 +232,7 @@ class Transfer {
 }  // namespace
 
 HttpClient::~HttpClient() {
+    const InLibcurl inside;
     for (void* multi : idle_) curl().multi_cleanup(multi);
 }
 
@@ -205,6 +250,7 @@ Result<ClientReply> HttpClient::send(const ClientRequest& request, const TlsFile
     TANIST_TRY(read_pem(tls.ca, read_trusted_file, pems.ca));
     TANIST_TRY(read_pem(tls.certificate, read_trusted_file, pems.certificate));
     TANIST_TRY(read_pem(tls.key, read_secret_file, pems.key));
+    const InLibcurl inside;
     if (!curl().usable) {
         return invalid(
             "a bucket or an authority needs libcurl.so.4, version 7.87 or later; install the "
