@@ -576,7 +576,8 @@ Result<BootId> read_boot_id() {
     std::erase_if(digits, [](char c) { return c == '-' || c == '\n'; });
     const std::optional<BootId> id = from_hex<BootId>(digits);
     if (!id) return corrupt("the kernel's boot id is malformed");
-    known.store(new BootId(*id));
+    const BootId* const mine = new BootId(*id);
+    if (const BootId* none = nullptr; !known.compare_exchange_strong(none, mine)) delete mine;
     return *id;
 }
 
