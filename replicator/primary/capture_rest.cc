@@ -478,7 +478,7 @@ bool CaptureLoop::wal_is_of_file() {
     const std::string& db = options_.layout.db;
     auto stale = wal_.stat();
     if (!stale || stale->bytes == 0) return true;
-    if (options_.in_application || moved_lock_.others()) {
+    if (options_.in_application ? moved_lock_.is_used() : moved_lock_.others()) {
         publish_problem(
             db +
             " was replaced while a program has it open; end that program, or let it close "
