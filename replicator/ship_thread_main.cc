@@ -36,6 +36,7 @@ constexpr const char* kNoVoters =
 struct Hosted {
     std::unique_ptr<Engine> engine;
     Event never;
+    std::atomic<bool> needs_successor{false};  // a connection asked for an engine during the stop
 };
 
 struct Engines {
@@ -68,6 +69,12 @@ SqliteApi counting_connections(const SqliteApi& host) {
     return api;
 }
 
+void report_failed_start(const std::string& reason) {
+    note(NoteLevel::error, "the engine did not start in the application", {{"reason", reason}});
+}
+
+Status start(const SqliteApi& api, const std::string& path);
+
 void run_until_finished(const SqliteApi& api, const std::string& path, Hosted* mine) {
     mine->engine->wait_finished(mine->never.fd());
     if (mine->engine->superseded()) {
@@ -77,15 +84,26 @@ void run_until_finished(const SqliteApi& api, const std::string& path, Hosted* m
                  {{"database", path}, {"reason", marked.error().message}});
         }
     }
+    mine->needs_successor.store(false);
     mine->engine->stop(std::chrono::seconds(2));
-    std::lock_guard lock(hosted_mutex());
+    std::unique_lock lock(hosted_mutex());
+    const bool needs_successor = mine->needs_successor.load();
     hosted().erase(path);
+    lock.unlock();
+    if (!needs_successor) return;
+    try {
+        if (const Status next = start(api, path); !next) report_failed_start(next.error().message);
+    } catch (...) {  // the next commit tries again, and reports the failure
+    }
 }
 
 // `api` must stay valid until the process ends.
 Status start(const SqliteApi& api, const std::string& path) {
     std::lock_guard lock(hosted_mutex());
-    if (hosted().contains(path)) return ok_status();
+    if (hosted().contains(path)) {
+        hosted()[path]->needs_successor.store(true);
+        return ok_status();
+    }
     Layout layout(path);
     TANIST_TRY(read_set_up_node(layout));  // a new primary would know no replica and no rule
     auto settings = TANIST_TRY(read_settings_with_rule(layout));
@@ -137,8 +155,7 @@ extern "C" __attribute__((visibility("default"))) int tanist_ship_start(
         if (started || tanist::engine_lives(tanist::Layout(db_path).ship_lock())) return 0;
         started.error().message.copy(tanist::start_failure.data(),
                                      tanist::start_failure.size() - 1);
-        tanist::note(tanist::NoteLevel::error, "the engine did not start in the application",
-                     {{"reason", started.error().message}});
+        tanist::report_failed_start(started.error().message);
     } catch (...) {
     }
     return 1;
