@@ -100,3 +100,28 @@ def a_notice_keeps_its_remedy_behind_a_long_path(lab):
         reader.execute('SELECT * FROM t').fetchall(), os.remove(db)
         eventually(lambda: lab.must('status', db)['notice'])
         assert 'restart its readers' in (said := lab.must('status', db)['notice']), said
+
+
+def lasts_beside_commits(lab, node, words, db):
+    eventually(lambda: words in lab.problems(node))
+    for _ in range(50):
+        insert(db, 2)
+        assert words in lab.problems(node)
+    os.remove('fails'), eventually(lambda: not lab.problems(node))
+
+
+@case
+def the_problem_of_a_write_back_outlasts_a_held_back_commit(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), insert(db := lab.connect(A), 2), os.symlink(A + '-wal', 'fails')
+    with lab.failing_disk(SYNCS_FAIL='fails'), contextlib.suppress(AssertionError):
+        lab.program(A, "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(3)")
+    eventually(lambda: 'checkpoint' in lab.problems(A)), lab.kill('b'), beside(lambda: insert(lab.waiting(A), 4))
+    eventually(lambda: (status := lab.must('status', A))['log']['durable'] > status['commits_confirmed']['committed'])
+    assert 'checkpoint' in lab.problems(A)
+    os.remove('fails'), start(lab, 'b'), eventually(lambda: not lab.problems(A))
+
+
+@case
+def the_problem_of_a_write_back_is_shown_after_a_last_close(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), os.symlink(A, 'fails'), run(A, 'INSERT INTO t VALUES(2)')
+    lasts_beside_commits(lab, A, 'checkpoint', stock(A).thing)

@@ -60,10 +60,28 @@ bool Capturer::make_wal_durable() {
     return !state.has_lost_write();
 }
 
+// Capture goes on meanwhile, so this problem has another topic.
+void Capturer::State::report_failed_write_back(Error error) {
+    control.set_problem(Topic::checkpoint, error.message);
+    if (!std::exchange(unwritten_wal, WalSalt{known.wal.salt1, known.wal.salt2}))
+        note(NoteLevel::error, "the WAL is not written back", {{"reason", error.message}});
+}
+
+// Only a whole checkpoint syncs the file. Any program may have run it.
+void Capturer::State::review_failed_write_back() {
+    const std::optional<WalExtent> wal = unwritten_wal ? wal_extent() : std::nullopt;
+    if (!wal) return;
+    const bool is_written = wal->salt != *unwritten_wal || wal->backfilled == wal->frames;
+    if (!is_written && file_change != FileChange::restored) return;
+    unwritten_wal.reset();
+    control.set_problem(Topic::checkpoint, "");
+}
+
 Status Capturer::State::maintain_wal() {
     const Instant now = boot_now();
+    review_failed_write_back();
     // Only the kernel's cache may have some frames, so the sooner they are written back the better.
-    must_restart = has_lost_write() && known.wal.frame != 0;
+    must_restart = (has_lost_write() || unwritten_wal) && known.wal.frame != 0;
     see_file();
     TANIST_TRY(resolve_abandoned(now));
     record_pace(now);
@@ -86,7 +104,7 @@ Status Capturer::State::maintain_wal() {
         return ok_status();
     }
     if (!pin.held() || !caught_up) return ok_status();
-    if (long_wal) TANIST_TRY(restart_pause.run([&] { return restart_when_due(now); }));
+    if (long_wal) TANIST_TRY(restart_when_due(now));
     if (unmarked) TANIST_TRY(mark_change_when_quiet(now));
     return ok_status();
 }
@@ -168,6 +186,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     if (program_closes) made_way_until = {};  // no next writer needs the pin's slot
     TANIST_TRY(capture_until_caught_up());
     if (prepared) return nothing;
+    if (!program_closes) write_back_pause = {};  // a stop has no later try
     wal_file_is_too_long = false;  // cut at the end of this function
     Result<bool> emptied = known.wal.frame == 0 ? Result<bool>(true) : restart(kLockPatienceAtStop);
     checkpoint_lock.release();

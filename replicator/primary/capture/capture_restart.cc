@@ -212,7 +212,8 @@ Status Capturer::State::restart_when_due(Instant now) {
         checkpoint_lock.release();
         gave_up_at_frame = known.wal.frame;
     }
-    if (!restarted) return std::move(restarted).error();
+    if (!restarted && !unwritten_wal) return std::move(restarted).error();
+    if (!restarted) restarted = false;  // the status has the cause
     restartable_since = {};
     const Nanos longest = beyond ? kRestartBackoffBeyondBound : kRestartBackoffMax;
     restart_backoff =
@@ -286,8 +287,13 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     if (check_file(true) == FileChange::restored) return false;
     const EngineWritesBack shown(control);
     const Instant begun = boot_now();
-    Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
-    if (!done && done.error().code != Errc::busy) return std::move(done).error();
+    Result<SqliteHandle::Checkpointed> done =
+        write_back_pause.run([&] { return checkpoints.checkpoint_passive(); });
+    if (!done && done.error().code != Errc::busy) {
+        report_failed_write_back(done.error());
+        return std::move(done).error();
+    }
+    review_failed_write_back();
     const uint32_t after = read_checkpoint_info(index).backfilled;
     if (after > before) write_back_took = boot_now() - begun;  // otherwise nothing was synced
     return after >= target;

@@ -160,6 +160,8 @@ struct Capturer::State {
     uint64_t wal_bytes() const;
     bool has_lost_write();
     Status try_write_back();
+    void report_failed_write_back(Error error);
+    void review_failed_write_back();
     Result<CleanStop> record_stop();
     Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
@@ -274,7 +276,8 @@ struct Capturer::State {
     uint32_t waited_commits = control->gather.commits.load();  // as last seen
     Instant waiters_seen_at;  // when a commit last waited for a confirmation
     Instant checkpoint_held_since;
-    bool must_restart = false;  // a sync of this WAL has failed
+    bool must_restart = false;  // a sync or a write-back of this WAL has failed
+    std::optional<WalSalt> unwritten_wal;  // its write-back has failed, and the status says so
     bool wal_file_is_too_long = false;
     bool writer_is_idle = false;  // no commit between the last two polls of the file
     uint32_t change_at_file_poll = 0;
@@ -289,7 +292,7 @@ struct Capturer::State {
     Nanos write_back_took = std::chrono::milliseconds(50);
     Instant restart_not_before;
     Nanos restart_backoff{0};
-    FullDiskPause restart_pause;
+    FullDiskPause write_back_pause;
     Instant mark_not_before;
 };
 

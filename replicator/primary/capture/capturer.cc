@@ -58,6 +58,7 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
         Status taken = state->pin.take();
         if (!taken && taken.error().code != Errc::busy) return std::move(taken).error();
     }
+    control.set_problem(Topic::checkpoint, "");  // it was about a former WAL
     TANIST_TRY(state->resume());
     return std::unique_ptr<Capturer>(new Capturer(std::move(state)));
 }

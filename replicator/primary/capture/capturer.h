@@ -82,7 +82,7 @@ class Capturer {
     // keeps what was not captured, and the next poll() continues there.
     Result<CaptureProgress> poll();
     // Takes the pin if it is not held. Restarts a WAL that is long and checkpointed, or exceeds
-    // wal_bytes_max.
+    // wal_bytes_max. A failed write-back is no error here: it is repeated, and the status shows it.
     Status maintain_wal();
     // Call before the log drops records of the present WAL. Syncs the WAL, and writes it back as
     // far as readers allow. False: a sync of this WAL has failed, so its records must stay.
