@@ -546,29 +546,27 @@ void CaptureLoop::leave_moved_file() {
     const bool has_former_index = !is_other && !is_pack && !keeps_open_.load() &&
                                   capturer_->has_former_index() && wal_is_ours() &&
                                   !has_connections() && file_lock_.take();
-    if (!is_other && !has_former_index && capturer_->is_file_unchanged() &&
-        (wal_is_ours() || file_lock_.others()))
-        return;
-    // The close writes a removed WAL back, too. But the packer's connection outlasts this one.
+    const bool is_same = !is_other && !has_former_index && capturer_->is_file_unchanged();
+    if (is_same && wal_is_ours()) return;
+    const bool is_used = has_connections();
+    if (is_same && (is_pack ? file_lock_.others() : is_used)) return;
+    // A pack's removed WAL is not written back here: the packer's connection outlasts this one.
     const bool would_write_back =
-        !is_other && !has_former_index && (wal_is_ours() || !is_pack) && !has_connections();
+        !is_other && !has_former_index && (wal_is_ours() || !is_pack) && !is_used;
     if (would_write_back && capturer_->check_file(true) == FileChange::restored) {
         drop_wal();
         return;
     }
+    control_->at_rest.store(1, std::memory_order_seq_cst);
+    // A removed WAL ends with our descriptors. A close writes it back only as the last connection,
+    // and reports no failure. If later programs have written another WAL, no retry can succeed.
+    if (would_write_back && !wal_is_ours() && !capturer_->finish_removed_wal() &&
+        is_missing_or_empty(options_.layout.db + "-wal"))
+        return publish_attached();
     note(NoteLevel::warning, "the database file was moved, replaced or deleted",
          {{"database", options_.layout.db}});
     if (is_pack) view_.lost_sync.store(true);  // the packer has the former file
     file_use_.replaced.fetch_add(1);
-    control_->at_rest.store(1, std::memory_order_seq_cst);
-    // A reader's connection would be the last one, and its close writes nothing back.
-    if (would_write_back && !wal_is_ours() && file_use_.readers.load() != 0) {
-        capturer_.reset();  // its locks may block a checkpoint
-        if (const auto done = checkpoints_->checkpoint_passive(); !done) {
-            note(NoteLevel::error, "the removed -wal is not written back",
-                 {{"reason", done.error().message}});
-        }
-    }
     detach();
     if (is_other) left_stat_ = {};
 }

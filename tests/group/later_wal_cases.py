@@ -1,6 +1,6 @@
 """The role changes while a program uses another -shm or -wal than the engine."""
 from groups import *
-from hidden_restore_cases import removed_under_the_engine
+from hidden_restore_cases import paused, removed_under_the_engine
 from sync_cases import A, B, set_up, start
 
 
@@ -43,9 +43,55 @@ def a_fence_destroys_no_commit_of_a_removed_wal(lab):
 
 @case
 def a_sync_costs_no_commit_of_a_removed_wal(lab):
-    create(A, 1, megabytes=30), lab.must('init', A), insert(db := stock(A).thing, 2)
-    start(lab, 'b'), lab.add(A, 'b'), start(lab, 'a')
-    reads = lambda: sum(path.endswith('x.db-wal') for path in lab.open_files('a')) > 3  # capture has three
-    eventually(lambda: reads() or 'sync is installed' in open('b.log').read())
+    create(A, 1, megabytes=60), lab.must('init', A), insert(db := stock(A).thing, 2), os.symlink('/pages', 'hang')
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        start(lab, 'b')
+    lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: os.path.exists('hang.seen'))
+    assert sum(path.endswith('x.db-wal') for path in lab.open_files('a')) > 3  # capture has three
     os.remove(A + '-wal'), db.close(), eventually(lambda: 'moved, replaced or deleted' in open('a.log').read())
-    shows(B, 1, 2), lab.stop('a'), shows(A, 1, 2)
+    os.remove('hang'), shows(B, 1, 2), lab.stop('a'), shows(A, 1, 2)
+
+
+def commit_in_wal(lab, **links):
+    with lab.failing_disk(**links):
+        create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-wal'))
+    insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    return db
+
+
+def is_written_back():
+    with stock(A, 'ro&immutable=1') as file:
+        return file.execute('SELECT * FROM t WHERE v = 2').fetchall()
+
+
+def all_go_on(lab):
+    eventually(lambda: not any('-wal (deleted)' in path for path in lab.open_files('a')))
+    run(A, 'INSERT INTO t VALUES(3)'), shows(A, 1, 2, 3), shows(B, 1, 2, 3), eventually(lambda: not lab.problems(A))
+
+
+@case
+def a_refused_switchover_costs_no_commit_of_a_removed_wal(lab):
+    db = commit_in_wal(lab)
+    os.remove(A + '-wal'), (answer := beside(lab.tanist, 'switchover', A))
+    eventually(lambda: 'did not rest' in open('a.log').read()), db.close()  # its hold lasts for the whole drain
+    assert 'error' in answer.result()
+    all_go_on(lab)
+
+
+@case
+def a_demotion_under_way_costs_no_commit_of_a_removed_wal(lab):
+    db = commit_in_wal(lab, SYNCS_HANG='hang')
+    os.symlink('/a/*/audit*', 'hang')
+    with paused(lab):
+        lab.must('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+    eventually(lambda: os.path.exists('hang.seen')), os.remove(A + '-wal'), db.close(), eventually(is_written_back)
+    os.remove('hang'), eventually(lambda: lab.must('status', A)['role'] == 'replica')
+    run(B, 'INSERT INTO t VALUES(3)'), shows(A, 1, 2, 3)
+
+
+@case
+def a_full_disk_costs_no_commit_of_a_removed_wal(lab):
+    lab.small_disk('a'), (db := commit_in_wal(lab)).execute('INSERT INTO ballast VALUES(randomblob(100000))')
+    with full_disk('a'):
+        os.remove(A + '-wal'), db.close(), eventually(lambda: 'loses its commits' in lab.problems(A))
+    all_go_on(lab), become_equal('a', 'b')

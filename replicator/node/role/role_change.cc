@@ -398,7 +398,6 @@ Status RoleChange::drain(Nanos patience) {
     if (!is_packed) TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    TANIST_TRY(role_.engine()->check_wal_is_shared());
     // The successor may be held or stopped by now, or have a failed disk, and no election follows.
     // The successor must sync and apply the whole log before the release, so a new record tests it.
     if (!is_fenced() && !site_.host.epoch_guard().votes())
@@ -427,7 +426,7 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
         const CapturedPoint captured = site_.control.captured();
         if (settled && captured.change == visible &&
             role_.engine()->log_end().position == captured.position) {
-            return ok_status();
+            return role_.engine()->check_wal_is_shared();
         }
         if (boot_now() >= give_up) {
             const std::string cause = site_.control.problem(Topic::capture);
@@ -570,6 +569,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     // The mark is a commit. Even the hold's connection keeps a former WAL from being set aside.
     TANIST_TRY(role_.engine()->refuse_former_wal());
     std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
+    TANIST_TRY(role_.engine()->check_wal_is_shared());  // the hold may have waited
     const bool is_captured = all_is_captured(*hold).ok();
     role_.stop(0s);
     NodeFile next = role_.file();

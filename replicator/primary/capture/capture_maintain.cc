@@ -60,8 +60,24 @@ bool Capturer::make_wal_durable() {
     return !state.has_lost_write();
 }
 
+bool Capturer::finish_removed_wal() {
+    State& state = *state_;
+    const std::optional<WalExtent> wal = state.wal_extent();
+    const Result<bool> written = wal ? state.write_back(wal->frames) : false;
+    if (!written || !*written) return false;
+    // Another connection may keep the wal-index, which must name no frames that the next WAL lacks.
+    if (wal->frames != 0) static_cast<void>(state.restart(kLockPatienceAtStop));
+    state.checkpoint_lock.release();
+    SlotLock write(state.handle);
+    const Result<bool> locked = write.take(kLockWrite, 1);
+    const std::optional<WalExtent> end = state.wal_extent();
+    return locked && *locked && end && end->backfilled == end->frames;
+}
+
 // Capture goes on meanwhile, so this problem has another topic.
 void Capturer::State::report_failed_write_back(Error error) {
+    if (inode_at(handle.path() + "-wal") != wal_inode)
+        error.message += "; the -wal was removed, so a stop of this engine loses its commits";
     control.set_problem(Topic::checkpoint, error.message);
     if (!std::exchange(unwritten_wal, WalSalt{known.wal.salt1, known.wal.salt2}))
         note(NoteLevel::error, "the WAL is not written back", {{"reason", error.message}});

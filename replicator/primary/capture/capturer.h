@@ -87,6 +87,9 @@ class Capturer {
     // Call before the log drops records of the present WAL. Syncs the WAL, and writes it back as
     // far as readers allow. False: a sync of this WAL has failed, so its records must stay.
     bool make_wal_durable();
+    // Writes a WAL back that has lost its name. False: keep it open and call again, because the
+    // file lacks frames, or a writer may add some.
+    bool finish_removed_wal();
     // Appends another EPOCH record of this epoch. False: not now, a commit is held back.
     Result<bool> append_epoch_record();
     // Takes back a commit that is in the log and was left invisible. Requires: the caller holds
