@@ -203,12 +203,21 @@ Status Ledger::save_problems() const {
         ByteWriter(bytes).text(name);
         ByteWriter(bytes).text(sentence);
     }
+    if (all_fail_) {
+        ByteWriter(bytes).text(".all");
+        ByteWriter(bytes).text("every database of the group has a problem");
+    }
     return replace_file(layout_.problems(), bytes);
 }
 
 void Ledger::publish(ControlGroup& shown) {
     shown.databases.store(files_.size());
     shown.problems.store(problems_.size());
+    // A file that has always failed has a problem, and is not among the known files.
+    const bool all_fail =
+        std::ranges::any_of(problems_, [](const auto& one) { return !one.first.starts_with('.'); }) &&
+        std::ranges::all_of(files_, [&](const auto& one) { return problems_.contains(one.first); });
+    problems_changed_ |= std::exchange(all_fail_, all_fail) != all_fail;
     const Instant now = boot_now();
     if (now - files_saved_ >= kSaveFilesEvery) save();
     if (!problems_changed_ || now - problems_saved_ < kSaveProblemsEvery) return;

@@ -82,6 +82,7 @@ class Ledger {
     bool files_changed_ = false;
     std::string logged_;  // the last problem that was logged
     Instant logged_at_;
+    bool all_fail_ = false;  // each database has a problem, so the node has one
     bool problems_changed_ = true;
     Instant files_saved_;
     Instant problems_saved_;

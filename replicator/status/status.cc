@@ -387,7 +387,7 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
     constexpr double kFileLagSeconds = 2;
     Json problems = Json::array();
     for (const auto& [name, sentence] : read_group_problems(layout)) {
-        if (problems.size() < kProblemsShown)
+        if (problems.size() < kProblemsShown && name != ".all")
             problems.push_back({{"name", name}, {"problem", sentence}});
         if (name.starts_with('.')) add_problem(json, "group", sentence);
     }

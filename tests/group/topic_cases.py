@@ -1,4 +1,5 @@
 """A problem or notice lasts as long as its cause, whatever else fails or recovers meanwhile."""
+import http.client
 import resource
 
 from groups import *
@@ -125,3 +126,14 @@ def the_problem_of_a_write_back_outlasts_a_held_back_commit(lab):
 def the_problem_of_a_write_back_is_shown_after_a_last_close(lab):
     two_nodes(lab, SYNCS_FAIL='fails'), os.symlink(A, 'fails'), run(A, 'INSERT INTO t VALUES(2)')
     lasts_beside_commits(lab, A, 'checkpoint', stock(A).thing)
+
+
+@case
+def a_group_has_a_problem_only_while_all_its_databases_have_one(lab):
+    with lab.failing_disk(READS_FAIL='fails'):
+        create(A), create('a/y.db'), lab.cluster('a', '--http', '127.0.0.1:*')
+    address, both = lab.nodes['a'].stdout.readline().split()[-1], [lab.connect(path) for path in (A, 'a/y.db')]
+    code = lambda path: ((server := http.client.HTTPConnection(address)).request('GET', path), server.getresponse().status)[1]
+    os.symlink('a/[xy].db-shm', 'fails'), [insert(db, 1) for db in both], eventually(lambda: 'every database' in lab.problems('a'))
+    assert (code('/health'), code('/primary'), len(lab.databases('a')['problems'])) == (503, 200, 2)
+    create('a/z.db'), eventually(lambda: code('/health') == 200 and lab.databases('a')['with_problem'] == 2)
