@@ -355,8 +355,10 @@ void ApplyLoop::maintain(bool idle) {
     const bool rereads = bad_blocks_.is_failing(kCheckpoint);  // only settle() is sure to do that
     if (has_bad_block_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
     maintained_at_ = now;
+    // Most turns of maintain() touch no disk, so their success ends no problem.
+    const bool settles = idle || rereads || (owes_settle_ && !maintain_failed_ && repairs_.allows(now));
     Status maintained = maintain_pause_.run([&] {
-        return idle || rereads ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
+        return settles ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
     });
     if (!maintained) {
         if (maintained.error().code == Errc::busy) return;
@@ -370,7 +372,8 @@ void ApplyLoop::maintain(bool idle) {
         if (maintained.error().is_bad_read && bad_blocks_.lasts(kCheckpoint, now) &&
             !shared_.applies_late())
             replace_unreadable_file(maintained.error());
-        if (!std::exchange(maintain_failed_, true))
+        maintain_failed_ = true;
+        if (!std::exchange(owes_settle_, true))
             note(NoteLevel::error, "apply is not durable",
                  {{"reason", maintained.error().message}});
         return;
@@ -378,7 +381,8 @@ void ApplyLoop::maintain(bool idle) {
     tries_with_loss_ = 0;
     bad_blocks_.was_read(kCheckpoint);
     maintain_failed_ = false;
-    shared_.control.set_problem(Topic::checkpoint, "");
+    if (settles && std::exchange(owes_settle_, false))
+        shared_.control.set_problem(Topic::checkpoint, "");
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }
 

@@ -107,6 +107,7 @@ class ApplyLoop {
     FullDiskPause maintain_pause_;
     bool polls_readers_ = false;    // this turn has left records for waits_for_readers()
     bool maintain_failed_ = false;  // the last maintain() or settle() failed
+    bool owes_settle_ = false;      // one of them has failed since the last good settle()
     uint64_t publications_ = 0;     // calls of publish_applied()
     int tries_with_loss_ = 0;       // repairs in a row that missed a frame
     BadBlocks bad_blocks_;

@@ -137,3 +137,9 @@ def a_group_has_a_problem_only_while_all_its_databases_have_one(lab):
     os.symlink('a/[xy].db-shm', 'fails'), [insert(db, 1) for db in both], eventually(lambda: 'every database' in lab.problems('a'))
     assert (code('/health'), code('/primary'), len(lab.databases('a')['problems'])) == (503, 200, 2)
     create('a/z.db'), eventually(lambda: code('/health') == 200 and lab.databases('a')['with_problem'] == 2)
+
+
+@case
+def the_problem_of_a_replicas_sync_outlasts_the_turns_without_one(lab):
+    two_nodes(lab, SYNCS_FAIL='fails'), os.symlink('/b/*/intent', 'fails'), insert(db := lab.waiting(A, 'applied:1'), 2)
+    lasts_beside_commits(lab, B, 'intent', db)
