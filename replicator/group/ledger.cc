@@ -215,7 +215,8 @@ void Ledger::publish(ControlGroup& shown) {
     shown.problems.store(problems_.size());
     // A file that has always failed has a problem, and is not among the known files.
     const bool all_fail =
-        std::ranges::any_of(problems_, [](const auto& one) { return !one.first.starts_with('.'); }) &&
+        std::ranges::any_of(problems_,
+                            [](const auto& one) { return !one.first.starts_with('.'); }) &&
         std::ranges::all_of(files_, [&](const auto& one) { return problems_.contains(one.first); });
     problems_changed_ |= std::exchange(all_fail_, all_fail) != all_fail;
     const Instant now = boot_now();

@@ -356,7 +356,8 @@ void ApplyLoop::maintain(bool idle) {
     if (has_bad_block_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
     maintained_at_ = now;
     // Most turns of maintain() touch no disk, so their success ends no problem.
-    const bool settles = idle || rereads || (owes_settle_ && !maintain_failed_ && repairs_.allows(now));
+    const bool settles =
+        idle || rereads || (owes_settle_ && !maintain_failed_ && repairs_.allows(now));
     Status maintained = maintain_pause_.run([&] {
         return settles ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
     });

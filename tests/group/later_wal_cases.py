@@ -1,6 +1,7 @@
 """The role changes while a program uses another -shm or -wal than the engine."""
 from groups import *
 from hidden_restore_cases import paused, removed_under_the_engine
+from limit_cases import application
 from sync_cases import A, B, set_up, start
 
 
@@ -95,3 +96,13 @@ def a_full_disk_costs_no_commit_of_a_removed_wal(lab):
     with full_disk('a'):
         os.remove(A + '-wal'), db.close(), eventually(lambda: 'loses its commits' in lab.problems(A))
     all_go_on(lab), become_equal('a', 'b')
+
+
+@case
+def an_engine_in_a_thread_keeps_a_removed_wal_until_the_last_close(lab):
+    create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a')
+    application(lab, """import os; commit(2)
+        db.executescript("PRAGMA tanist_ack='durable:1'; INSERT INTO ballast VALUES(1)"); os.remove('a/x.db-wal')
+        for _ in range(50): db.execute('INSERT INTO ballast VALUES(1)'), time.sleep(0.01)  # the engine looks every 100 ms
+        db.close()""", ship='thread')
+    start(lab, 'a'), shows(A, 1, 2), become_equal('a', 'b')

@@ -4,6 +4,7 @@ import resource
 
 from groups import *
 from handover_cases import two_nodes
+from later_wal_cases import commit_in_wal
 from role_answer_cases import three_voters
 from sync_cases import A, B, start
 
@@ -124,7 +125,7 @@ def the_problem_of_a_write_back_outlasts_a_held_back_commit(lab):
 
 @case
 def the_problem_of_a_write_back_is_shown_after_a_last_close(lab):
-    two_nodes(lab, SYNCS_FAIL='fails'), os.symlink(A, 'fails'), run(A, 'INSERT INTO t VALUES(2)')
+    (db := commit_in_wal(lab, SYNCS_FAIL='fails')), os.symlink(A, 'fails'), db.close()
     lasts_beside_commits(lab, A, 'checkpoint', stock(A).thing)
 
 

@@ -203,7 +203,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     TANIST_TRY(capture_until_caught_up());
     if (prepared) return nothing;
     if (!program_closes) write_back_pause = {};  // a stop has no later try
-    wal_file_is_too_long = false;  // cut at the end of this function
+    wal_file_is_too_long = false;                // cut at the end of this function
     Result<bool> emptied = known.wal.frame == 0 ? Result<bool>(true) : restart(kLockPatienceAtStop);
     checkpoint_lock.release();
     if (!emptied) return std::move(emptied).error();

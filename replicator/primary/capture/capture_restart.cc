@@ -280,7 +280,7 @@ Result<bool> Capturer::State::write_back_all() {
     }
 }
 
-// Requires: checkpoint_lock. False: a reader needs the old pages of some frame up to `target`.
+// False: a checkpoint runs, or a reader needs the old pages of some frame up to `target`.
 Result<bool> Capturer::State::write_back(uint32_t target) {
     const uint32_t before = read_checkpoint_info(index).backfilled;
     if (before >= target) return true;

@@ -276,7 +276,7 @@ struct Capturer::State {
     uint32_t waited_commits = control->gather.commits.load();  // as last seen
     Instant waiters_seen_at;  // when a commit last waited for a confirmation
     Instant checkpoint_held_since;
-    bool must_restart = false;  // a sync or a write-back of this WAL has failed
+    bool must_restart = false;             // a sync or a write-back of this WAL has failed
     std::optional<WalSalt> unwritten_wal;  // its write-back has failed, and the status says so
     bool wal_file_is_too_long = false;
     bool writer_is_idle = false;  // no commit between the last two polls of the file
