@@ -175,3 +175,10 @@ def a_restart_forgets_no_restore_that_lacks_what_was_written_back(lab):
 def a_checkpoint_between_two_engines_hides_no_later_restore(lab):
     create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
     lab.kill('a'), db.execute('PRAGMA wal_checkpoint'), copy_over(A), follows_when_the_wal_ends(lab, db)
+
+
+@case
+def a_wal_that_was_filled_and_restarted_unseen_is_no_write_past_sqlite(lab):
+    create(A, 1), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2), lab.stop('a')
+    insert(db, 3), db.execute('PRAGMA wal_checkpoint(TRUNCATE)'), insert(db, 4), start(lab, 'a'), shows(B, 1, 2, 3, 4)
+    assert 'while nothing captured it' in (said := open('a.log').read()) and 'past SQLite' not in said

@@ -209,6 +209,10 @@ void Capturer::State::resume_from_change() {
     const std::string path = Layout(handle.path()).changed();
     const WalExtent wal = wal_extent().value_or(WalExtent{});
     const bool compares = !path_exists(path) && !options.database_is_at_log_end;
+    // Checkpoints of a WAL that has ended unseen look like another program's writes.
+    const bool is_same_wal =
+        wal.salt == WalSalt{known.wal.salt1, known.wal.salt2} && known.wal.frame > 0;
+    const std::string reason = compares && !is_same_wal ? kWrittenUnseen : kFileChanged;
     const FileChange found = compares ? compare_with_published(wal) : FileChange::none;
     if (found != FileChange::none)
         record_change(found, found == FileChange::restored ? wal : WalExtent{});
@@ -221,7 +225,7 @@ void Capturer::State::resume_from_change() {
     file_change = wal_is_stale ? FileChange::restored : FileChange::unknown;
     if (wal_is_stale || found == FileChange::restored)
         control.set_notice(Topic::restore, kRestoredInUse);
-    if (!wal_is_stale) gap_due = kFileChanged;
+    if (!wal_is_stale) gap_due = reason;
 }
 
 // Call after a gap was appended. If this fails, the next start logs another one.

@@ -26,6 +26,8 @@ constexpr int kUnsettledPollsMax = 1000;
 // From this length on a restart of the WAL is considered. SQLite's own limit is 1000 frames. The
 // difference is more than a fast writer adds between two looks.
 constexpr uint32_t kHoldFrames = 400;
+constexpr const char* kWrittenUnseen =
+    "the database file was written or replaced while nothing captured it";
 
 using RawHeader = std::array<uint64_t, 6>;
 

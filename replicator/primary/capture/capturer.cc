@@ -33,7 +33,7 @@ const char* describe_change(CleanStop left, const CleanStop& present) {
     left.db_changed_ns = present.db_changed_ns;
     return left == present
                ? "the closed database file has another time of change, as after chmod, chown or ln"
-               : "the database file was written or replaced while nothing captured it";
+               : kWrittenUnseen;
 }
 }  // namespace
 
