@@ -2,6 +2,7 @@
 import shutil
 import signal
 
+from bad_block_cases import spoil
 from groups import *
 from sync_cases import A, B, set_up, start
 from window_cases import copy_over, end_equal
@@ -182,3 +183,14 @@ def a_wal_that_was_filled_and_restarted_unseen_is_no_write_past_sqlite(lab):
     create(A, 1), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2), lab.stop('a')
     insert(db, 3), db.execute('PRAGMA wal_checkpoint(TRUNCATE)'), insert(db, 4), start(lab, 'a'), shows(B, 1, 2, 3, 4)
     assert 'while nothing captured it' in (said := open('a.log').read()) and 'past SQLite' not in said
+
+
+@case
+def a_file_that_cannot_be_read_does_not_pass_for_unchanged(lab):
+    create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    page, = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 't'").fetchone()
+    lab.kill('a'), db.execute('PRAGMA wal_checkpoint'), copy_over(A), spoil(A, (page - 1) * 4096)
+    with lab.failing_disk(BAD_BLOCK='bad'):
+        start(lab, 'a'), os.remove('bad')
+    assert 'the check for a restore has failed' in open('a.log').read()
+    eventually(lambda: db.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone()[0] == 0), shows(B, 1), end_equal()

@@ -141,25 +141,24 @@ Result<bool> Capturer::State::lacks_written_back(const WalExtent& wal) {
 }
 
 // The change since the last engine. A change that a checkpoint may explain counts as `none`.
-FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
+Result<FileChange> Capturer::State::compare_with_published(const WalExtent& wal) {
     const ControlPrimaryFile& shown = control->primary_file;
-    const Result<FileStat> file = stat_path(handle.path());
-    if (!file || shown.inode == 0) return FileChange::none;
-    const bool is_other = file->inode != shown.inode;
+    if (shown.inode == 0) return FileChange::none;
+    const FileStat file = TANIST_TRY(stat_path(handle.path()));
+    const bool is_other = file.inode != shown.inode;
     WalExtent then{{shown.salt1, shown.salt2}, 0, shown.backfilled};
     // A first commit gives an empty WAL new salts. If a restart gave them, a gap is due anyway.
     const CapturedPoint end = control.captured();
     if (end.frame == 0 && then.salt == WalSalt{end.salt1, end.salt2}) then.salt = wal.salt;
     if (!is_other) {
-        if (shown.modified_ns == 0 || file->modified_ns == shown.modified_ns)
+        if (shown.modified_ns == 0 || file.modified_ns == shown.modified_ns)
             return FileChange::none;
-        const Result<bool> is_explained = may_be_checkpointed(then);
         // No checkpoint sets the time back, as `cp -p` of a backup does.
         const bool went_back =
-            wal.frames > 0 && !options.after_boot && file->modified_ns < shown.modified_ns;
-        if (!is_explained || *is_explained) {
-            const Result<bool> lacks = lacks_written_back(wal);
-            return went_back || (lacks && *lacks) ? FileChange::unknown : FileChange::none;
+            wal.frames > 0 && !options.after_boot && file.modified_ns < shown.modified_ns;
+        if (TANIST_TRY(may_be_checkpointed(then))) {
+            const bool lacks = TANIST_TRY(lacks_written_back(wal));
+            return went_back || lacks ? FileChange::unknown : FileChange::none;
         }
     }
     // A WAL that was written or copied since may belong to this file.
@@ -170,6 +169,22 @@ FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
     const bool is_proved =
         shown.modified_ns != 0 && hash64(options.overwrites->sample().counters) != shown.counters;
     return wal_is_older && is_proved ? FileChange::restored : FileChange::unknown;
+}
+
+// An error costs a gap, so neither a writer in the wal-index nor one failed read counts. Sets `wal`
+// to the extent that was compared.
+Result<FileChange> Capturer::State::compare_with_retries(WalExtent& wal) {
+    bool has_failed = false;
+    for (int polls = 0; polls < kUnsettledPollsMax; ++polls) {
+        if (const std::optional<WalExtent> now = wal_extent()) {
+            wal = *now;
+            Result<FileChange> found = compare_with_published(wal);
+            if (found || (found.error().code != Errc::busy && std::exchange(has_failed, true)))
+                return found;
+        }
+        static_cast<void>(checkpoints.touch());  // waits for that writer, or recovers the WAL
+    }
+    return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
 }
 
 // The change since the last call. A write sets the file's time before its bytes arrive, so a
@@ -207,13 +222,15 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
 // An unreadable note matches no WAL, so it causes a gap.
 void Capturer::State::resume_from_change() {
     const std::string path = Layout(handle.path()).changed();
-    const WalExtent wal = wal_extent().value_or(WalExtent{});
+    WalExtent wal;
     const bool compares = !path_exists(path) && !options.database_is_at_log_end;
+    const Result<FileChange> compared = compares ? compare_with_retries(wal) : FileChange::none;
+    const FileChange found = compared ? *compared : FileChange::unknown;
     // Checkpoints of a WAL that has ended unseen look like another program's writes.
     const bool is_same_wal =
         wal.salt == WalSalt{known.wal.salt1, known.wal.salt2} && known.wal.frame > 0;
-    const std::string reason = compares && !is_same_wal ? kWrittenUnseen : kFileChanged;
-    const FileChange found = compares ? compare_with_published(wal) : FileChange::none;
+    std::string reason = compares && !is_same_wal ? kWrittenUnseen : kFileChanged;
+    if (!compared) reason = "the check for a restore has failed: " + compared.error().message;
     if (found != FileChange::none)
         record_change(found, found == FileChange::restored ? wal : WalExtent{});
     publish_file();

@@ -96,7 +96,8 @@ struct Capturer::State {
     void publish_file() const;
     Result<bool> may_be_checkpointed(const WalExtent& since);
     Result<bool> lacks_written_back(const WalExtent& wal);
-    FileChange compare_with_published(const WalExtent& wal);
+    Result<FileChange> compare_with_published(const WalExtent& wal);
+    Result<FileChange> compare_with_retries(WalExtent& wal);
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();
     void forget_change();
