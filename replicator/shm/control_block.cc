@@ -120,6 +120,18 @@ std::optional<Lsn> Control::kept_answer(uint32_t ticket, Instant asked) const {
     return answer.lsn;
 }
 
+// Only a group has late names, and it keeps no sample. So both use one range.
+Status Control::keep_file_sample(const FileSampleBytes& bytes) const {
+    TANIST_TRY(check_size_limit(late_names_at(0) + bytes.size()));
+    return file_.write_at(late_names_at(0), bytes);
+}
+
+Result<Control::FileSampleBytes> Control::kept_file_sample() const {
+    FileSampleBytes bytes = {};
+    TANIST_TRY(file_.read_at(late_names_at(0), bytes));
+    return bytes;
+}
+
 Status Control::keep_displaced_wal(uint64_t generation) const {
     constexpr uint8_t kMark[] = {1};
     for (const uint64_t offset : marks_of_wal(generation)) {

@@ -200,6 +200,11 @@ class Control {
     Status keep_displaced_wal(uint64_t generation) const;
     bool may_be_displaced_wal(uint64_t generation) const;
 
+    // A single primary's sample of its file (primary/capture/capture_sample.cc), in the file.
+    using FileSampleBytes = std::array<uint8_t, 512>;
+    Status keep_file_sample(const FileSampleBytes& bytes) const;
+    Result<FileSampleBytes> kept_file_sample() const;  // zeros if none was kept
+
     // Copies of the packer's answers (pack_request.h), in the file. An answer stays for the next
     // 16,383 tickets. It counts only if it was given in this boot, and after `asked`.
     Status keep_answer(uint32_t ticket, Lsn lsn) const;

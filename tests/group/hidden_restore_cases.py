@@ -181,7 +181,7 @@ def a_checkpoint_between_two_engines_hides_no_later_restore(lab):
 @case
 def a_wal_that_was_filled_and_restarted_unseen_is_no_write_past_sqlite(lab):
     create(A, 1), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2), lab.stop('a')
-    insert(db, 3), db.execute('PRAGMA wal_checkpoint(TRUNCATE)'), insert(db, 4), start(lab, 'a'), shows(B, 1, 2, 3, 4)
+    insert(db, 3), db.executescript('PRAGMA wal_checkpoint(TRUNCATE)'), insert(db, 4), start(lab, 'a'), shows(B, 1, 2, 3, 4)
     assert 'while nothing captured it' in (said := open('a.log').read()) and 'past SQLite' not in said
 
 
@@ -194,3 +194,51 @@ def a_file_that_cannot_be_read_does_not_pass_for_unchanged(lab):
         start(lab, 'a'), os.remove('bad')
     assert 'the check for a restore has failed' in open('a.log').read()
     eventually(lambda: db.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone()[0] == 0), shows(B, 1), end_equal()
+
+
+def recover_wal(lab):
+    """The engine starts beside a recovered WAL, which has row 2."""
+    set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), lab.kill('a'), kill_program(lab)
+    (db := stock(A).thing).execute('SELECT * FROM t').fetchall(), start(lab, 'a')
+    return db
+
+
+def create_with_other_rows():
+    """The file `other` has the same header, and differs in two pages that no commit writes."""
+    create(A, 1), run(A, 'CREATE TABLE u(v)'), shutil.copy(A, 'other')
+    run('other', 'INSERT INTO ballast VALUES(7)'), run('other', 'INSERT INTO u VALUES(7)')
+
+
+@case
+def a_recovery_hides_no_write_in_place_from_the_engine(lab):
+    create_with_other_rows(), (db := recover_wal(lab)), write_over(A), end_equal(), db.close(), shows(A, 1, 2)
+
+
+@case
+def a_recovery_hides_no_restore_from_the_next_engine(lab):
+    create_with_other_rows(), (db := recover_wal(lab)), lab.kill('a'), copy_over(A), start(lab, 'a')
+    end_equal(), db.close(), shows(A, 1, 2)
+
+
+@case
+def a_checkpoint_explains_no_page_that_its_wal_lacks(lab):
+    create_with_other_rows(), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    with paused(lab):
+        write_over(A), db.execute('PRAGMA wal_checkpoint')
+    end_equal(), shows(B, 1, 2)
+
+
+@case
+def a_checkpoint_between_two_engines_explains_no_other_header(lab):
+    create(A, 1), shutil.copy(A, 'other'), run('other', 'CREATE VIEW w AS SELECT 1'), set_up(lab)
+    insert(db := stock(A).thing, 2), shows(B, 1, 2), lab.kill('a'), copy_over(A), db.execute('PRAGMA wal_checkpoint')
+    start(lab, 'a'), eventually(lambda: not failure(stock(B).thing, 'SELECT * FROM w')), shows(B, 1, 2)
+
+
+@case
+def touch_chmod_checkpoints_and_kills_after_a_recovery_cost_no_gap(lab):
+    create(A, 1, megabytes=1), (db := recover_wal(lab))
+    for sql in '', 'DELETE FROM ballast; VACUUM; PRAGMA wal_checkpoint':
+        os.utime(A), os.chmod(A, 0o600), lab.must('verify', A), lab.kill('a'), db.executescript(sql), os.utime(A), start(lab, 'a')
+    insert(db, 3), shows(B, 1, 2, 3)
+    assert open('a.log').read().count('compare the database anew') == 1

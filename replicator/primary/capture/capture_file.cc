@@ -68,7 +68,12 @@ void Capturer::State::recall_written_pages(LogReader& reader, Lsn last) {
 // The first commit may give an empty WAL new salts, as a restart does. But the pin allows no
 // restart before that commit is captured, so the file is still as it was seen.
 void Capturer::State::follow_first_commit(const WalSalt& salt, uint32_t frame_count) {
-    if (file_seen && file_seen->wal.frames == 0 && frame_count > 0 && pin.held()) {
+    if (frame_count == 0 || !pin.held()) return;
+    if (file_sampled && file_sampled->wal.frames == 0) {
+        file_sampled->wal = {salt, frame_count, 0};
+        publish_sample();
+    }
+    if (file_seen && file_seen->wal.frames == 0) {
         file_seen->wal = {salt, frame_count, 0};
         publish_file();
     }
@@ -76,8 +81,10 @@ void Capturer::State::follow_first_commit(const WalSalt& salt, uint32_t frame_co
 
 void Capturer::State::see_file() {
     const std::optional<WalExtent> now = wal_extent();
-    if (now) follow_first_commit(now->salt, now->frames);
-    if (!now || (file_seen && file_seen->wal.same_checkpoint(*now))) return;
+    if (!now) return;
+    follow_first_commit(now->salt, now->frames);
+    if (!file_sampled || !file_sampled->wal.same_checkpoint(*now)) renew_sample(*now);
+    if (file_seen && file_seen->wal.same_checkpoint(*now)) return;
     file_seen.reset();
     if (!file_is_as_of(*now)) return;
     const Result<FileStat> stat = stat_path(handle.path());
@@ -151,14 +158,14 @@ Result<FileChange> Capturer::State::compare_with_published(const WalExtent& wal)
     const CapturedPoint end = control.captured();
     if (end.frame == 0 && then.salt == WalSalt{end.salt1, end.salt2}) then.salt = wal.salt;
     if (!is_other) {
-        if (shown.modified_ns == 0 || file.modified_ns == shown.modified_ns)
-            return FileChange::none;
+        if (file.modified_ns == shown.modified_ns) return FileChange::none;
         // No checkpoint sets the time back, as `cp -p` of a backup does.
         const bool went_back =
             wal.frames > 0 && !options.after_boot && file.modified_ns < shown.modified_ns;
-        if (TANIST_TRY(may_be_checkpointed(then))) {
-            const bool lacks = TANIST_TRY(lacks_written_back(wal));
-            return went_back || lacks ? FileChange::unknown : FileChange::none;
+        if (shown.modified_ns == 0 || TANIST_TRY(may_be_checkpointed(then))) {
+            const bool differs = went_back || TANIST_TRY(lacks_written_back(wal)) ||
+                                 TANIST_TRY(is_overwritten_since_published(wal));
+            return differs ? FileChange::unknown : FileChange::none;
         }
     }
     // A WAL that was written or copied since may belong to this file.
@@ -274,17 +281,22 @@ FileChange Capturer::State::check_file(bool in_use) {
         record_change(found, is_joined ? WalExtent{} : end);
         if (end.frames > 0) control.set_notice(Topic::restore, kRestoredInUse);
         file_seen.reset();
+        file_sampled.reset();
     } else if (found == FileChange::unknown && file_change == FileChange::none) {
         record_change(found, {});
     }
     see_file();
+    // After a recovery or an unfinished checkpoint, compare_file() sees no write in place.
+    if (const auto now = wal_extent(); now && !file_is_as_of(*now)) renew_sample(*now);
     if (found != FileChange::none) publish_file();
     if (in_use && found != FileChange::restored && file_change != FileChange::none &&
         !std::exchange(change_is_synced, true))
         report_unrecorded(sync_file_and_name(Layout(handle.path()).changed()));
     file_checked_at = end;
     file_checked_ns = checked_ns;
-    if (file_change == FileChange::unknown && gap_after_wal.value_or(end.salt) != end.salt) {
+    const bool needs_gap =
+        std::exchange(sample_needs_gap, false) || gap_after_wal.value_or(end.salt) != end.salt;
+    if (file_change == FileChange::unknown && needs_gap) {
         gap_due = kFileChanged;
         caught_up = false;
     }

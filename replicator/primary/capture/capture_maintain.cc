@@ -130,6 +130,7 @@ Status Capturer::State::take_pin_again() {
     if (!taken && taken.error().code == Errc::busy) return ok_status();
     TANIST_TRY(std::move(taken));
     if (file_seen && file_seen->wal.frames == 0) file_seen.reset();  // see follow_first_commit()
+    if (file_sampled && file_sampled->wal.frames == 0) file_sampled.reset();
     // Commits made without the pin are safe from now on. capture_once() finds out whether all are
     // there.
     caught_up = false;

@@ -1,8 +1,8 @@
 // The internals of Capturer. capturer.cc starts, stops and looks at the wal-index.
 // capture_append.cc turns frames into records. capture_prepare.cc logs held-back commits and how
 // they ended. capture_maintain.cc holds the pin and marks iChange. capture_restart.cc restarts the
-// WAL. capture_file.cc detects overwrites. capture_foreign.cc finds commits that the wal-index does
-// not know.
+// WAL. capture_file.cc and capture_sample.cc detect overwrites. capture_foreign.cc finds commits
+// that the wal-index does not know.
 #pragma once
 
 #include <functional>
@@ -46,6 +46,12 @@ struct WalExtent {
 struct SeenFile {
     WalExtent wal;
     FileStat stat;
+    FileSample sample;
+};
+
+// The database file at some moment of a WAL, even in the middle of a checkpoint.
+struct SampledFile {
+    WalExtent wal;
     FileSample sample;
 };
 
@@ -102,6 +108,12 @@ struct Capturer::State {
     void resume_from_change();
     void forget_change();
     FileChange check_file(bool in_use);
+
+    // -- capture_sample.cc
+    Result<bool> is_overwritten_since(const SampledFile& then);
+    Result<bool> is_overwritten_since_published(const WalExtent& wal);
+    void renew_sample(const WalExtent& now);
+    void publish_sample() const;
 
     // -- capture_append.cc
     Result<bool> capture_up_to(const WalIndexHeader& now);  // false: the WAL changed; look again
@@ -226,6 +238,8 @@ struct Capturer::State {
     bool clean_stop_exists = true;  // assumed until removed
     Lsn clean_stop_at = log.end().position.lsn;  // the note names no later record
     std::optional<SeenFile> file_seen;
+    std::optional<SampledFile> file_sampled;
+    bool sample_needs_gap = false;  // until the next check_file(), which may prove a restore
     std::optional<WalExtent> file_checked_at;  // by the last check_file()
     int64_t file_checked_ns = 0;               // the same, by the file system's clock
     FileChange file_change = FileChange::none;
