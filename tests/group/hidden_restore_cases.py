@@ -242,3 +242,10 @@ def touch_chmod_checkpoints_and_kills_after_a_recovery_cost_no_gap(lab):
         os.utime(A), os.chmod(A, 0o600), lab.must('verify', A), lab.kill('a'), db.executescript(sql), os.utime(A), start(lab, 'a')
     insert(db, 3), shows(B, 1, 2, 3)
     assert open('a.log').read().count('compare the database anew') == 1
+
+
+@case
+def the_status_names_a_restore_that_replicas_follow_only_when_the_wal_ends(lab):
+    create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
+    lab.kill('a'), db.executescript('PRAGMA wal_checkpoint'), copy_over(A), start(lab, 'a')
+    assert 'end its programs' in str(lab.tanist('status', A)['notice'])

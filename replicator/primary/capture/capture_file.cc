@@ -260,6 +260,7 @@ void Capturer::State::forget_change() {
                         known.wal.frame,
                         read_checkpoint_info(index).backfilled};
     const Result<bool> lacks = lacks_written_back(wal);
+    if (lacks && *lacks) control.set_notice(Topic::restore, kRestoredInUse);
     gap_after_wal.reset();
     if (!lacks || *lacks) gap_after_wal = wal.salt;
     if (gap_after_wal || !log.publish() || !log.sync()) return;
