@@ -223,8 +223,8 @@ Result<std::string> Verifier::compare_from(Lsn since) {
     PageAccess access(api_, layout_.db, capture_.file_use());
     auto source = TANIST_TRY(access.open());
     auto db_pages = TANIST_TRY(source->db_pages());
-    Work work{std::move(copies), *source, log_.reader(), PageChanges(since, db_pages), {}};
-    const auto together = static_cast<uint32_t>(kBytesTogether / work.source.page_bytes());
+    Work work{std::move(copies), access, log_.reader(), PageChanges(since, db_pages), {}};
+    const auto together = static_cast<uint32_t>(kBytesTogether / source->page_bytes());
     // The page after the last one shows whether a replica's database is longer.
     for (uint32_t first = 1; first <= db_pages + 1; first += together) {
         TANIST_TRY(compare_range(work, first, together));
@@ -259,9 +259,11 @@ Result<std::vector<Verifier::Copy*>> Verifier::compare_once(Work& work, uint32_t
                                                             uint32_t count,
                                                             const std::vector<Copy*>& asked) {
     const Lsn from = committed();
-    auto hashes = TANIST_TRY(work.source.hashes(first, count));
-    const std::vector<Compared> answers = ask({++asks_, first, count, std::move(hashes)}, asked);
-    if (orders_.closed()) return kStopping;
+    SyncPageSource* source = TANIST_TRY(work.access.open());
+    auto hashes = TANIST_TRY(source->hashes(first, count));
+    const std::vector<Compared> answers =
+        ask({++asks_, first, count, std::move(hashes)}, asked, work.access);
+    TANIST_TRY(may_go_on(work));
     const bool differ = std::any_of(answers.begin(), answers.end(),
                                     [](const Compared& answer) { return !answer.pages.empty(); });
     if (differ) TANIST_TRY(take_visible(work));
@@ -289,7 +291,8 @@ Result<std::vector<Verifier::Copy*>> Verifier::compare_once(Work& work, uint32_t
     return again;
 }
 
-std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vector<Copy*>& asked) {
+std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vector<Copy*>& asked,
+                                              const PageAccess& access) {
     {
         const std::lock_guard lock(awaiting_);
         open_ask_ = {ask.ask, ask.first, ask.count, {}};
@@ -299,7 +302,7 @@ std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vec
     for (const Copy* copy : asked) send_(copy->endpoint, ask);
     std::vector<Compared> answers;
     const Instant began = boot_now();
-    while (answers.size() < asked.size() && !answers_.closed()) {
+    while (answers.size() < asked.size() && !answers_.closed() && !access.is_stale()) {
         for (Compared& answer : answers_.wait(kStateWait)) {
             if (answer.ask == ask.ask) answers.push_back(std::move(answer));
         }
@@ -328,11 +331,18 @@ std::string Verifier::why_no_answer(const std::string& endpoint) const {
     return "it did not answer; does it run this version?";
 }
 
+// Capture cannot open a restored file while this thread has the former one open.
+Status Verifier::may_go_on(Work& work) const {
+    if (orders_.closed()) return kStopping;
+    TANIST_TRY(work.access.open());
+    return ok_status();
+}
+
 // Waits until the log has everything that was visible when the last page was read.
 Status Verifier::take_visible(Work& work) {
-    TANIST_TRY(capture_.await_barrier(kCapturePatience, [this](Nanos time) {
+    TANIST_TRY(capture_.await_barrier(kCapturePatience, [&](Nanos time) {
         pause_for(time);
-        return orders_.closed() ? Status(kStopping) : ok_status();
+        return may_go_on(work);
     }));
     return take_log(work);
 }

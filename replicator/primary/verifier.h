@@ -80,7 +80,7 @@ class Verifier {
     // One comparison.
     struct Work {
         std::vector<Copy> copies;
-        SyncPageSource& source;
+        PageAccess& access;
         std::unique_ptr<LogReader> log;
         PageChanges changes;
         Position end;  // up to which `changes` knows the log
@@ -98,9 +98,11 @@ class Verifier {
     Status compare_range(Work& work, uint32_t first, uint32_t count);
     Result<std::vector<Copy*>> compare_once(Work& work, uint32_t first, uint32_t count,
                                             const std::vector<Copy*>& asked);
-    std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked);
+    std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked,
+                              const PageAccess& access);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
+    Status may_go_on(Work& work) const;
     Status take_log(Work& work);
     Status take_visible(Work& work);
     std::string report_of(const Work& work, Nanos took) const;

@@ -1,0 +1,26 @@
+"""Ordinary life goes on while the primary compares its replicas."""
+import shutil
+
+from groups import *
+from sync_cases import A, B, create_with_backup, set_up, start
+
+
+def restore_during_comparison(lab, restore):
+    wal_descriptors = lambda: sum(path.endswith('x.db-wal') for path in lab.open_files('a'))
+    create_with_backup(0), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 3)
+    eventually(lambda: wal_descriptors() == 3, 'only capture has the database open')
+    with lab.hanging_thread('b', 'apply'):
+        report = beside(lab.tanist, 'verify', A)
+        eventually(lambda: wal_descriptors() == 4), db.close(), restore('backup', A)
+        assert 'replaced while it was read' in str(report.result(PATIENCE)), report.result()
+    shows(B, 1)
+
+
+@case
+def a_comparison_ends_as_soon_as_a_backup_is_moved_over_the_database(lab):
+    restore_during_comparison(lab, os.rename)
+
+
+@case
+def a_comparison_ends_as_soon_as_a_backup_is_copied_over_the_database(lab):
+    restore_during_comparison(lab, shutil.copy)
