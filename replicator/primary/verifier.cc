@@ -25,7 +25,8 @@ constexpr Nanos kStateWait = 500ms;
 constexpr size_t kPagesShown = 1000;
 constexpr int kRetriesAfterFailure = 24;  // within the usual interval
 
-const Error kStopping{Errc::busy, "the daemon stops"};
+// With ship=thread this thread runs during exit(), which would destroy a constant.
+Error verifier_stops() { return {Errc::busy, "the daemon stops"}; }
 
 std::string describe(const PeerReport& peer) {
     return std::string("it is ") + to_string(peer.state) +
@@ -118,7 +119,7 @@ void Verifier::run() {
         if (boot_now() >= next_ && !orders_.closed()) compare_as_usual();
         at_work_.store(false);
     }
-    for (const Order& order : orders_.take()) order.answer(kStopping);
+    for (const Order& order : orders_.take()) order.answer(verifier_stops());
 }
 
 Result<std::string> Verifier::carry_out(const Order& order) {
@@ -156,7 +157,7 @@ Status Verifier::resync(const std::string& endpoint) {
         }
     }
     set_repaired("");
-    if (orders_.closed()) return kStopping;
+    if (orders_.closed()) return verifier_stops();
     if (after == PeerState::streaming) return ok_status();
     if (begun && !after) {
         return Error{Errc::busy,
@@ -333,7 +334,7 @@ std::string Verifier::why_no_answer(const std::string& endpoint) const {
 
 // Capture cannot open a restored file while this thread has the former one open.
 Status Verifier::may_go_on(Work& work) const {
-    if (orders_.closed()) return kStopping;
+    if (orders_.closed()) return verifier_stops();
     TANIST_TRY(work.access.open());
     return ok_status();
 }
