@@ -88,13 +88,23 @@ void Verifier::start() {
         note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
 }
 
+// A comparison that has reached no replica counts as a failure.
+Nanos Verifier::interval() const {
+    const Json last = verified_json(layout_);
+    const Json& replicas = at(last, "replicas");
+    const auto is_compared = [](const Json& replica) { return flag(replica, "compared"); };
+    const bool has_failed =
+        !replicas.empty() && std::none_of(replicas.begin(), replicas.end(), is_compared);
+    return has_failed ? every_ / kRetriesAfterFailure : every_;
+}
+
 // The interval spans restarts, because engines may live for less than the interval. A time in the
 // future proves no recent comparison.
 Nanos Verifier::until_first() const {
     Result<FileStat> last = stat_path(layout_.verified());
     if (!last) last = stat_path(layout_.identity());  // a boot does not write it anew
     const Nanos age(last ? file_clock_ns() - last->modified_ns : 0);
-    return std::clamp(every_ - std::chrono::abs(age), Nanos(0), every_);
+    return std::clamp(interval() - std::chrono::abs(age), Nanos(0), every_);
 }
 
 void Verifier::order(Order order) {
@@ -173,7 +183,7 @@ Status Verifier::resync(const std::string& endpoint) {
 void Verifier::compare_as_usual() {
     at_work_.store(true);
     const Result<std::string> report = compare();
-    next_ = boot_now() + (report ? every_ : every_ / kRetriesAfterFailure);
+    next_ = boot_now() + (report ? interval() : every_ / kRetriesAfterFailure);
     if (report || orders_.closed()) return;
     note(NoteLevel::warning, "the replicas were not compared with this database",
          {{"database", layout_.db}, {"reason", report.error().message}});

@@ -88,6 +88,7 @@ class Verifier {
 
     Status begin();
     void run();
+    Nanos interval() const;
     Nanos until_first() const;
     void compare_as_usual();
     Result<std::string> carry_out(const Order& order);

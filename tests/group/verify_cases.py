@@ -24,3 +24,10 @@ def a_comparison_ends_as_soon_as_a_backup_is_moved_over_the_database(lab):
 @case
 def a_comparison_ends_as_soon_as_a_backup_is_copied_over_the_database(lab):
     restore_during_comparison(lab, shutil.copy)
+
+
+@case
+def a_comparison_that_reaches_no_replica_does_not_count_for_a_day(lab):
+    create(A), set_up(lab), lab.stop('b'), lab.tanist('verify', A), lab.stop('a'), start(lab, 'b')
+    os.utime(A + '-tanist/verified', (time.time() - 7200,) * 2), start(lab, 'a', '--verify-every', '24h')
+    eventually(lambda: lab.must('status', A)['verified']['uncompared'] == 0)
