@@ -133,6 +133,7 @@ void Packer::run() {
             }
             listen();
             if (until_due() <= 0ns) round();
+            wait = std::min(wait, compare_pages());
             ledger_.publish(control_->group);
             wait = std::clamp(std::min(until_due(), stamps_due_ - boot_now()), 0ns, wait);
             fds.push_back({requests_.fd()});

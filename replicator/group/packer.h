@@ -48,6 +48,9 @@ class Packer {
     Status flush(Nanos patience);
     // True: the thread is late, so the files may have commits that `pending` does not count.
     bool is_overdue() const;
+    // Begins to compare every page of every file with the pack, unless that is under way. It takes
+    // a tenth of the packer's time. Each file that differs is added to Layout::differing().
+    void compare_all() { comparison_is_asked_.store(true); }
     // refused: a database may have commits that the packer cannot take.
     Status may_drain();
     // Makes writers wait until resume(), and packs what they have committed. busy: some file took
@@ -107,6 +110,8 @@ class Packer {
     // The files that are due, by Work::due. The names are keys of `work_`.
     using DueFiles = std::vector<std::pair<Instant, const std::string*>>;
 
+    enum class Compared { partly, equal, different };
+
     bool is_writable() const { return gate_ == Gate::open; }
     void run();
     Status take_files_over();
@@ -139,6 +144,9 @@ class Packer {
     Status refuse_unpacked_commits();
     Status take_backlog();
     void compare_stamps();
+    Nanos compare_pages();  // returns the time until its next step
+    void compare_step(Pack& pack);
+    Result<Compared> compare_range(Pack& pack, const std::string& name, uint32_t& done);
     std::map<std::string, PackedFile> find_removed_wals() const;
     void spare_removed_wals(std::vector<std::string>& to_mark);
     Status leave_behind(const std::map<std::string, PackedFile>& files);
@@ -174,6 +182,7 @@ class Packer {
     std::atomic<bool> leads_{false};             // the files are the truth
     std::atomic<Instant> awake_from_{started_};  // the end of the thread's present or last wait
     std::atomic<int> callers_{0};                // they wait for the mutex
+    std::atomic<bool> comparison_is_asked_{false};
 
     std::mutex mutex_;  // guards the rest
     DirectoryWatch watch_;
@@ -217,6 +226,12 @@ class Packer {
         UsersOfRemovedWals found;
         Instant expires;
     } reader_search_;
+    struct {
+        std::vector<std::string> names;  // the last one is being compared
+        uint32_t pages = 0;              // of that file, so far
+        int failures = 0;                // in a row
+        Instant due;
+    } comparison_;
     std::thread thread_;
 };
 

@@ -13,11 +13,21 @@ namespace {
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
 constexpr Nanos kStampsEvery = 1s;
+constexpr Nanos kComparisonLongest = 2ms;  // between two rounds
+constexpr int kComparisonPauses = 9;       // times as long as it has worked
+constexpr Nanos kComparisonPauseMost = 1s;
+constexpr uint32_t kComparisonBytes = 256u << 10;
+constexpr int kComparisonTries = 100;
 constexpr size_t kStampsAtOnce = 1000;  // bounds the cost of an idle group
 constexpr size_t kBacklogPolls = 256;
 constexpr size_t kBacklogJobs = 32;
 constexpr size_t kUnmarkedAtOnce = 200;
 constexpr const char* kAccept = ".group-accept";
+
+Status add_name(const std::string& path, const std::string& name) {
+    NameSet names = TANIST_TRY(read_names(path));
+    return names.insert(name).second ? write_names(path, names) : ok_status();
+}
 
 }  // namespace
 
@@ -183,6 +193,74 @@ void Packer::compare_stamps() {
         const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
         if (stamp && *stamp != ledger_.get(name).place.stamp) touch(name);
     }
+}
+
+// Runs between the rounds. It has its own connection, so that damage in the pack fails no round.
+Nanos Packer::compare_pages() {
+    if (comparison_is_asked_.exchange(false) && comparison_.names.empty()) {
+        for (const auto& [name, known] : ledger_.files()) comparison_.names.push_back(name);
+    }
+    if (comparison_.names.empty() || !is_writable()) return Nanos::max();
+    const Instant began = boot_now();
+    if (began < comparison_.due) return comparison_.due - began;
+    Nanos pause = kComparisonPauseMost;
+    if (const auto pack = Pack::open(api_, layout_.db); pack && (*pack)->begin_read()) {
+        do {
+            compare_step(**pack);
+        } while (!comparison_.names.empty() && comparison_.failures == 0 && !(*pack)->failed() &&
+                 boot_now() - began < kComparisonLongest);
+        pause =
+            std::min(pause, kComparisonPauses * std::max(boot_now() - began, kComparisonLongest));
+    }
+    comparison_.due = boot_now() + pause;
+    return pause;
+}
+
+// The disk may have damaged the file, so a difference is reported and not packed.
+void Packer::compare_step(Pack& pack) {
+    const std::string& name = comparison_.names.back();
+    const Result<Compared> found = compare_range(pack, name, comparison_.pages);
+    if (!found && ++comparison_.failures < kComparisonTries) return;
+    comparison_.failures = 0;
+    if (found && *found == Compared::partly) return;
+    if (found ? *found == Compared::different : found.error().is_bad_read && !pack.failed()) {
+        note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
+        ledger_.set_problem(".compared", add_name(layout_.differing(), name));
+    } else if (!found) {
+        note(NoteLevel::warning, "a database was not compared with the pack",
+             {{"name", name}, {"reason", found.error().message}});
+    }
+    comparison_.names.pop_back();
+    comparison_.pages = 0;
+}
+
+// Compares some pages after the first `done`, and advances `done`. Pages of later commits are left
+// out. A file with another stamp proves nothing, because the next round may pack all its pages.
+Result<Packer::Compared> Packer::compare_range(Pack& pack, const std::string& name,
+                                               uint32_t& done) {
+    const auto packed = TANIST_TRY(pack.find(name));
+    if (!packed || done >= packed->pages) return Compared::equal;
+    const Error changes{Errc::busy, name + " is still being written or read"};
+    const KnownFile known = ledger_.get(name);
+    // The close of a second view would drop the locks of the first.
+    const auto work = work_.find(name);
+    const bool is_in_use = work != work_.end() && (work->second.job || work->second.view.is_kept());
+    if (is_in_use || behind_.contains(name) || known.tag != packed->tag) return changes;
+    FileView view(api_, layout_.path_of(name));
+    TANIST_TRY(view.refresh());
+    const auto later = TANIST_TRY(view.changed_since(known.place));
+    if (!later || view.page_bytes() != packed->page_bytes) return changes;
+    const uint32_t last = done + kComparisonBytes / packed->page_bytes;
+    PageList pages;
+    add_range(pages, done, std::min({last, packed->pages, view.pages()}));
+    std::erase_if(pages, [&](uint32_t pgno) { return std::ranges::binary_search(*later, pgno); });
+    if (TANIST_TRY(differing_pages(view, pack, *packed, pages)).empty()) {
+        done = last;
+        return Compared::partly;
+    }
+    if (!known.place.stamp_counts || TANIST_TRY(stamp_of(view.path())) != known.place.stamp)
+        return changes;
+    return Compared::different;
 }
 
 // Runs between the rounds. The next round meets any error of the pack, and reports it.

@@ -373,7 +373,7 @@ Status Engine::State::run(const SqliteApi& api) {
     TANIST_TRY(ship->start());
     if (archive) archive->start();
     if (archiver) archiver->start();
-    if (options.holds_epoch) verifier->start();
+    if (options.holds_epoch) verifier->start(packer.get());
     control->engine_state.store(static_cast<uint32_t>(EngineState::running));
     note(NoteLevel::info, "engine runs",
          {{"database", layout.db},
@@ -450,8 +450,8 @@ void Engine::stop(Nanos patience) {
             note(NoteLevel::warning, "some commits are replicated only if this node leads next",
                  {{"reason", packed.error().message}});
     }
-    state_->packer.reset();
     if (state_->verifier) state_->verifier->stop();
+    state_->packer.reset();
     if (state_->archive) state_->archive->stop();
     if (state_->archiver && patience > Nanos(0)) {
         capture_for_archive(*state_->capture, time_left() / 2);

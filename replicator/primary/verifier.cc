@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/text/json_text.h"
+#include "replicator/group/packer.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -81,8 +82,9 @@ Status Verifier::begin() {
         [this] { std::call_once(begun_, [this] { thread_ = std::thread([this] { run(); }); }); });
 }
 
-void Verifier::start() {
+void Verifier::start(Packer* packer) {
     if (every_ == Nanos(0)) return;
+    packer_ = packer;
     next_ = boot_now() + until_first();
     if (const Status begun = begin(); !begun)
         note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
@@ -183,7 +185,9 @@ Status Verifier::resync(const std::string& endpoint) {
 void Verifier::compare_as_usual() {
     at_work_.store(true);
     const Result<std::string> report = compare();
-    next_ = boot_now() + (report ? interval() : every_ / kRetriesAfterFailure);
+    const Nanos wait = report ? interval() : every_ / kRetriesAfterFailure;
+    next_ = boot_now() + wait;
+    if (packer_ != nullptr && wait == every_) packer_->compare_all();  // not at each retry
     if (report || orders_.closed()) return;
     note(NoteLevel::warning, "the replicas were not compared with this database",
          {{"database", layout_.db}, {"reason", report.error().message}});

@@ -35,6 +35,8 @@
 
 namespace tanist {
 
+class Packer;
+
 class Verifier {
   public:
     // Sends a message to a member that is connected; otherwise the message is lost. Any thread.
@@ -50,8 +52,9 @@ class Verifier {
     Verifier(const SqliteApi& api, Layout layout, Nanos every, Send send, Log& log,
              Control& control, CaptureLoop& capture);
     ~Verifier() { stop(); }
-    // Call it when the replicas can be reached.
-    void start();
+    // Call it when the replicas can be reached. A group's `packer` compares its files at each
+    // regular comparison, and must live until stop(). Null: a single database.
+    void start(Packer* packer);
     // Cancels the present work, and answers waiting orders with an error. Idempotent.
     void stop();
     void order(Order order);                          // any thread
@@ -117,6 +120,7 @@ class Verifier {
     Log& log_;
     Control& control_;
     CaptureLoop& capture_;
+    Packer* packer_ = nullptr;
     Mailbox<Order> orders_;
     Mailbox<Compared> answers_;
     Mailbox<PeerState> states_;  // of the member that is being repaired

@@ -23,8 +23,8 @@ std::string why_files_differ(const Layout& group, Role role) {
                group.differing() + ", and run tanist verify on the primary";
     }
     return files +
-           " differed from the pack before this node's promotion; compare it with another node's "
-           "copy, replace it if it is damaged, and remove " +
+           " differed from the pack; compare it with another node's copy, replace it if it is "
+           "damaged or else touch it, and remove " +
            group.differing();
 }
 

@@ -1,4 +1,5 @@
 """Ordinary life goes on while the primary compares its replicas."""
+import mmap
 import shutil
 
 from groups import *
@@ -31,3 +32,23 @@ def a_comparison_that_reaches_no_replica_does_not_count_for_a_day(lab):
     create(A), set_up(lab), lab.stop('b'), lab.tanist('verify', A), lab.stop('a'), start(lab, 'b')
     os.utime(A + '-tanist/verified', (time.time() - 7200,) * 2), start(lab, 'a', '--verify-every', '24h')
     eventually(lambda: lab.must('status', A)['verified']['uncompared'] == 0)
+
+
+def change_unseen(lab):
+    """A second write to a mapped page changes no time of the file, and causes no event."""
+    lab.small_disk('a'), create(A, "'good'", megabytes=1), create('a/y.db')
+    with open(A, 'r+b') as file:
+        mapped = mmap.mmap(file.fileno(), 0)
+    mapped[8188:8192] = b'good'
+    lab.cluster(verify_every='1s')
+    mapped[8188:8192] = b'evil'
+    return mapped
+
+
+@case
+def verify_every_reports_a_changed_file_of_the_primary_and_does_not_replicate_it(lab):
+    with change_unseen(lab):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+        assert values(B) == ['good']
+        os.utime(A), shows(B, 'evil'), os.remove('a/.group-tanist/differing')
+        assert not lab.problems('a')
