@@ -129,7 +129,9 @@ Result<bool> Capturer::State::lacks_written_back(const WalExtent& wal) {
     std::set<Pgno> lacking;
     std::optional<WalIndexHeader> now;
     for (uint32_t number = 1; number <= wal.backfilled || !lacking.empty(); ++number) {
-        if (!now || number > wal.backfilled) now = read_wal_index_header(index);
+        if (now && number > now->max_frame) now.reset();
+        for (int polls = 0; !now && polls < kUnsettledPollsMax; ++polls)
+            now = read_wal_index_header(index);
         if (!now) return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
         if (now->salt != wal.salt) return false;
         if (number > now->max_frame) break;
