@@ -6,14 +6,17 @@
 // because it does not say whether the last commit came before or after it.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "replicator/base/hash.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
 
+constexpr uint64_t kDiskBlockBytes = 4096;
 constexpr size_t kSampledCountersAt = 24;
 constexpr size_t kPageChecksumBytes = 8;  // cksumvfs may write them only into the file
 
@@ -70,9 +73,9 @@ Status remove_written_back(SqliteHandle& handle, const WalIndexHeader& wal, uint
 
 }  // namespace
 
-// True if the WAL does not explain the counters, or two pages. One page may be damage, which must
-// not reach the replicas. False also if that WAL has ended. Commits and checkpoints may go on, so
-// the WAL is read after the file.
+// True if the WAL does not explain the counters, or pages in two blocks. One block may be damage,
+// which must not reach the replicas. False also if that WAL has ended. Commits and checkpoints may
+// go on, so the WAL is read after the file.
 Result<bool> Capturer::State::is_overwritten_since(const SampledFile& then) {
     const Error unsettled{Errc::busy, handle.path() + ": the wal-index does not settle"};
     PageImages changed = TANIST_TRY(read_changed_pages(handle, then.sample));
@@ -83,14 +86,17 @@ Result<bool> Capturer::State::is_overwritten_since(const SampledFile& then) {
     if (wal->max_frame == 0 || wal->page_bytes != then.sample.page_bytes) return false;
     TANIST_TRY(remove_written_back(handle, *wal, read_checkpoint_info(index).backfilled, changed));
     // A read beside a checkpoint may be torn. At most one page stays so until a second read.
-    int weight = 0;
+    std::set<uint64_t> blocks;
+    bool has_other_counters = false;
     for (const auto& [pgno, page] : changed) {
-        if (page == TANIST_TRY(read_file_page(handle, pgno, wal->page_bytes)))
-            weight += pgno == 1 ? 2 : 1;
+        if (page != TANIST_TRY(read_file_page(handle, pgno, wal->page_bytes))) continue;
+        blocks.insert(uint64_t{pgno - 1} * wal->page_bytes / kDiskBlockBytes);
+        has_other_counters |=
+            pgno == 1 && std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), page.begin());
     }
     const std::optional<WalExtent> after = wal_extent();
     if (!after) return unsettled;
-    return weight >= 2 && after->salt == then.wal.salt;
+    return (has_other_counters || blocks.size() >= 2) && after->salt == then.wal.salt;
 }
 
 Result<bool> Capturer::State::is_overwritten_since_published(const WalExtent& wal) {
