@@ -16,6 +16,7 @@
 namespace tanist {
 namespace {
 
+constexpr Nanos kWriteEndsWithin = 10s;  // a write sets the time before its bytes arrive
 constexpr uint64_t kDiskBlockBytes = 4096;
 constexpr size_t kSampledCountersAt = 24;
 constexpr size_t kPageChecksumBytes = 8;  // cksumvfs may write them only into the file
@@ -118,7 +119,13 @@ Result<bool> Capturer::State::is_overwritten_since_published(const WalExtent& wa
 // The new sample is taken before the old one is compared, so no write falls between them.
 void Capturer::State::renew_sample(const WalExtent& now) {
     if (options.is_pack) return;
+    const Result<FileStat> file = stat_path(handle.path());
+    if (file && file_sampled && file_sampled->wal.same_checkpoint(now) &&
+        file_sampled->settled_ns == file->changed_ns)
+        return;
+    const bool is_settled = file && Nanos(file_clock_ns() - file->changed_ns) > kWriteEndsWithin;
     SampledFile fresh{now, options.overwrites->sample()};
+    if (is_settled) fresh.settled_ns = file->changed_ns;
     const bool is_same_wal = file_sampled && file_sampled->wal.salt == now.salt;
     const Result<bool> is_overwritten = is_same_wal ? is_overwritten_since(*file_sampled) : false;
     if (!is_overwritten && is_overwritten.error().code == Errc::busy) return;
@@ -136,7 +143,7 @@ void Capturer::State::renew_sample(const WalExtent& now) {
 
 // If the write fails, the earlier sample stays. That one is still true of its own WAL.
 void Capturer::State::publish_sample() const {
-    const auto& [wal, sample] = *file_sampled;
+    const auto& [wal, sample, settled_ns] = *file_sampled;
     Control::FileSampleBytes bytes;
     SpanWriter out(bytes);
     out.fields(origin_of_sample(*control, wal_birth), wal.salt.salt1, wal.salt.salt2,

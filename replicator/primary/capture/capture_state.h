@@ -53,6 +53,7 @@ struct SeenFile {
 struct SampledFile {
     WalExtent wal;
     FileSample sample;
+    std::optional<int64_t> settled_ns{};  // the file's time of change, unless that was recent
 };
 
 struct Capturer::State {
