@@ -63,7 +63,14 @@ bool Capturer::make_wal_durable() {
 bool Capturer::finish_removed_wal() {
     State& state = *state_;
     const std::optional<WalExtent> wal = state.wal_extent();
-    const Result<bool> written = wal ? state.write_back(wal->frames) : false;
+    if (!wal) return false;
+    // A later program has put frames into another WAL, so no write-back can succeed.
+    const Result<bool> is_known = state.wal_file_is_known();
+    uint8_t last[1];
+    const Result<size_t> has_last =
+        state.handle.read_wal(wal_frame_offset(wal->frames + 1, state.known.page_bytes) - 1, last);
+    if (wal->frames != 0 && ((is_known && !*is_known) || (has_last && *has_last == 0))) return true;
+    const Result<bool> written = state.write_back(wal->frames);
     if (!written || !*written) return false;
     // Another connection may keep the wal-index, which must name no frames that the next WAL lacks.
     if (wal->frames != 0) static_cast<void>(state.restart(kLockPatienceAtStop));
