@@ -23,19 +23,25 @@ constexpr Nanos kExitPatience = 5s;
 constexpr uint64_t kOpenSslNoAtExit = 0x80000;  // OPENSSL_INIT_NO_ATEXIT
 
 // An application exits while its engine runs, and the TLS library then frees its state. So the exit
-// first waits until no thread works in libcurl. A thread that comes later never goes on.
+// first waits until no thread works in libcurl. A transfer that is under way never goes on.
 class InLibcurl {
   public:
-    InLibcurl() { enter(); }
-    ~InLibcurl() { leave(); }
+    ~InLibcurl() {
+        if (has_entered) leave();
+    }
+    const bool has_entered = try_enter();  // false: the process exits
+
     static void enter() {
+        while (!try_enter()) pause_for(1h);
+    }
+    static bool try_enter() {
         [[maybe_unused]] static const bool is_registered =
             std::atexit(await_threads) == 0 &&
             ::pthread_atfork(nullptr, nullptr, [] { threads.store(0); }) == 0;
         threads.fetch_add(1);
-        if (!exits.load()) return;
+        if (!exits.load()) return true;
         leave();
-        for (;;) pause_for(1h);
+        return false;
     }
     static void leave() { threads.fetch_sub(1); }
 
@@ -233,6 +239,7 @@ class Transfer {
 
 HttpClient::~HttpClient() {
     const InLibcurl inside;
+    if (!inside.has_entered) return;
     for (void* multi : idle_) curl().multi_cleanup(multi);
 }
 
@@ -251,6 +258,7 @@ Result<ClientReply> HttpClient::send(const ClientRequest& request, const TlsFile
     TANIST_TRY(read_pem(tls.certificate, read_trusted_file, pems.certificate));
     TANIST_TRY(read_pem(tls.key, read_secret_file, pems.key));
     const InLibcurl inside;
+    if (!inside.has_entered) return Error{Errc::busy, "the engine is stopping"};
     if (!curl().usable) {
         return invalid(
             "a bucket or an authority needs libcurl.so.4, version 7.87 or later; install the "
