@@ -94,7 +94,14 @@ class KeptDescriptors {
     // As open(2). The caller gives the descriptor to put().
     int open(const std::string& path, int access) {
         const std::lock_guard lock(mutex_);
-        const int fd = ::open(path.c_str(), access | O_CLOEXEC | O_NONBLOCK);
+        // A program may print to a closed standard stream. above_standard_streams() would close a
+        // descriptor of the database, so placeholders take those numbers first.
+        std::vector<OwnedFd> placeholders;
+        for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
+            if (::fcntl(stream, F_GETFD) < 0)
+                placeholders.emplace_back(::open("/", O_PATH | O_CLOEXEC));
+        }
+        const int fd = ::open(path.c_str(), access | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd >= 0) all_.push_back(fd);
         return fd;
     }
@@ -255,7 +262,7 @@ void SharedLock::release() {
 Result<bool> SharedLock::while_alone(const std::string& path, const std::function<Status()>& work) {
     SharedLock writable;
     if (!is_used()) {
-        writable.fd_ = kept().open(path, O_RDWR);
+        writable.fd_ = kept().open(path, O_RDWR | O_NOFOLLOW);
         if (!writable.is_open()) return open_error(path);
     }
     const bool is_alone = writable.is_open() && lock_out_connections(writable.fd_);
