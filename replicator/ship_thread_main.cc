@@ -92,7 +92,9 @@ void run_until_finished(const SqliteApi& api, const std::string& path, Hosted* m
     lock.unlock();
     if (!needs_successor) return;
     try {
-        if (const Status next = start(api, path); !next) report_failed_start(next.error().message);
+        const Status next = start(api, path);
+        if (!next && !engine_lives(Layout(path).ship_lock()))
+            report_failed_start(next.error().message);
     } catch (...) {  // the next commit tries again, and reports the failure
     }
 }
