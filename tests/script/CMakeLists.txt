@@ -48,7 +48,8 @@ if(TARGET manual)
            makes_no_database_behind repaired_although_its_wal a_recovery_hides_no
            writes_no_removed_wal hides_no_copy_from own_checkpoint_hides_no_copy
            two_threads_load two_threads_that_start
-           engine_thread_that_finds engine_thread_sets parents_engine_thread)
+           engine_thread_that_finds engine_thread_sets
+           a_comparison_ends_as)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})
