@@ -230,6 +230,7 @@ class Packer {
         std::vector<std::string> names;  // the last one is being compared
         uint32_t pages = 0;              // of that file, so far
         int failures = 0;                // in a row
+        NameSet unrecorded;              // they differ, and Layout::differing() lacks them
         Instant due;
     } comparison_;
     std::thread thread_;

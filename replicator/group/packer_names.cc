@@ -24,9 +24,14 @@ constexpr size_t kBacklogJobs = 32;
 constexpr size_t kUnmarkedAtOnce = 200;
 constexpr const char* kAccept = ".group-accept";
 
-Status add_name(const std::string& path, const std::string& name) {
+// On success, `added` is empty.
+Status move_to_list(NameSet& added, const std::string& path) {
+    if (added.empty()) return ok_status();
     NameSet names = TANIST_TRY(read_names(path));
-    return names.insert(name).second ? write_names(path, names) : ok_status();
+    names.insert(added.begin(), added.end());
+    TANIST_TRY(write_names(path, names));
+    added.clear();
+    return ok_status();
 }
 
 }  // namespace
@@ -179,6 +184,7 @@ Status Packer::take_backlog() {
 // not even report that such a link was made.
 void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
+    ledger_.set_problem(".compared", move_to_list(comparison_.unrecorded, layout_.differing()));
     if (!is_writable()) return;
     // A watch does not report the rename of a parent directory.
     for (const std::string& directory : watch_.patterns().directories()) {
@@ -225,7 +231,7 @@ void Packer::compare_step(Pack& pack) {
     if (found && *found == Compared::partly) return;
     if (found ? *found == Compared::different : found.error().is_bad_read && !pack.failed()) {
         note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
-        ledger_.set_problem(".compared", add_name(layout_.differing(), name));
+        comparison_.unrecorded.insert(name);
     } else if (!found) {
         note(NoteLevel::warning, "a database was not compared with the pack",
              {{"name", name}, {"reason", found.error().message}});
@@ -247,20 +253,24 @@ Result<Packer::Compared> Packer::compare_range(Pack& pack, const std::string& na
     const bool is_in_use = work != work_.end() && (work->second.job || work->second.view.is_kept());
     if (is_in_use || behind_.contains(name) || known.tag != packed->tag) return changes;
     FileView view(api_, layout_.path_of(name));
-    TANIST_TRY(view.refresh());
+    const auto differs = [&]() -> Result<Compared> {
+        if (!known.place.stamp_counts || TANIST_TRY(stamp_of(view.path())) != known.place.stamp)
+            return changes;
+        return Compared::different;
+    };
+    if (const Status viewed = view.refresh(); !viewed) {
+        const Errc code = viewed.error().code;
+        return code == Errc::invalid || code == Errc::corrupt ? differs() : viewed.error();
+    }
     const auto later = TANIST_TRY(view.changed_since(known.place));
     if (!later || view.page_bytes() != packed->page_bytes) return changes;
     const uint32_t last = done + kComparisonBytes / packed->page_bytes;
     PageList pages;
     add_range(pages, done, std::min({last, packed->pages, view.pages()}));
     std::erase_if(pages, [&](uint32_t pgno) { return std::ranges::binary_search(*later, pgno); });
-    if (TANIST_TRY(differing_pages(view, pack, *packed, pages)).empty()) {
-        done = last;
-        return Compared::partly;
-    }
-    if (!known.place.stamp_counts || TANIST_TRY(stamp_of(view.path())) != known.place.stamp)
-        return changes;
-    return Compared::different;
+    if (!TANIST_TRY(differing_pages(view, pack, *packed, pages)).empty()) return differs();
+    done = last;
+    return Compared::partly;
 }
 
 // Runs between the rounds. The next round meets any error of the pack, and reports it.

@@ -34,21 +34,27 @@ def a_comparison_that_reaches_no_replica_does_not_count_for_a_day(lab):
     eventually(lambda: lab.must('status', A)['verified']['uncompared'] == 0)
 
 
-def change_unseen(lab):
+def change_unseen(lab, at):
     """A second write to a mapped page changes no time of the file, and causes no event."""
     lab.small_disk('a'), create(A, "'good'", megabytes=1), create('a/y.db')
     with open(A, 'r+b') as file:
         mapped = mmap.mmap(file.fileno(), 0)
-    mapped[8188:8192] = b'good'
+    mapped[at] = mapped[at]
     lab.cluster(verify_every='1s')
-    mapped[8188:8192] = b'evil'
+    mapped[at:at + 4] = b'evil'
     return mapped
 
 
 @case
 def verify_every_reports_a_changed_file_of_the_primary_and_does_not_replicate_it(lab):
-    with change_unseen(lab):
+    with change_unseen(lab, 8188):
         eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
         assert values(B) == ['good']
-        os.utime(A), shows(B, 'evil'), os.remove('a/.group-tanist/differing')
-        assert not lab.problems('a')
+        os.utime(A), shows(B, 'evil')
+        eventually(lambda: pathlib.Path('a/.group-tanist/differing').unlink(True) or not lab.problems('a'))
+
+
+@case
+def verify_every_reports_a_damaged_header_on_the_primary(lab):
+    with change_unseen(lab, 0):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
