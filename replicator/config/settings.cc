@@ -288,7 +288,7 @@ const Row kRows[] = {
      store<parse_period<kTimeoutCeiling>, &Settings::archive, &ArchiveSettings::timeout>},
     {"verify_every", Role::unknown, false,
      "How often the primary compares its replicas' databases with its own: \"24h\", or \"off\".",
-     "\"off\"", store<parse_verify_every, &Settings::verify_every>},
+     "\"24h\"", store<parse_verify_every, &Settings::verify_every>},
     {"apply_delay", Role::unknown, false,
      "As a replica, this node applies each commit so much later. Its log does not lag, and may "
      "grow\n"

@@ -87,8 +87,8 @@ struct Settings {
     std::string encrypt_at_rest_key;  // path of the key file; empty: Layout::log_key()
     HookSettings hooks;
     ArchiveSettings archive;
-    std::chrono::milliseconds verify_every{0};  // 0: only on request
-    std::chrono::milliseconds apply_delay{0};   // of this node as a replica
+    std::chrono::milliseconds verify_every{std::chrono::hours(24)};  // 0: only on request
+    std::chrono::milliseconds apply_delay{0};                        // of this node as a replica
     std::chrono::milliseconds keep_removed = std::chrono::hours(1);
     // What tanist.toml had when it was read; null: it was not read. It may have changed since.
     std::shared_ptr<const Settings> in_file;

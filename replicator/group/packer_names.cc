@@ -1,6 +1,7 @@
 // How the packer finds out which files there are.
 #include <algorithm>
 
+#include "replicator/base/background_pause.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/packer.h"
 #include "replicator/os/clock.h"
@@ -14,7 +15,6 @@ constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
 constexpr Nanos kStampsEvery = 1s;
 constexpr Nanos kComparisonLongest = 2ms;  // between two rounds
-constexpr int kComparisonPauses = 9;       // times as long as it has worked
 constexpr Nanos kComparisonPauseMost = 1s;
 constexpr uint32_t kComparisonBytes = 256u << 10;
 constexpr int kComparisonTries = 100;
@@ -215,8 +215,7 @@ Nanos Packer::compare_pages() {
             compare_step(**pack);
         } while (!comparison_.names.empty() && comparison_.failures == 0 && !(*pack)->failed() &&
                  boot_now() - began < kComparisonLongest);
-        pause =
-            std::min(pause, kComparisonPauses * std::max(boot_now() - began, kComparisonLongest));
+        pause = background_pause(std::max(boot_now() - began, kComparisonLongest), pause);
     }
     comparison_.due = boot_now() + pause;
     return pause;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replicator/base/background_pause.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
@@ -99,13 +100,26 @@ Nanos Unpacker::until_due() const {
     const Instant poll = now + kLongWorkPoll;
     for (const auto& [name, behind] : behind_)
         due = std::min(due, behind.is_long ? std::max(behind.due, poll) : behind.due);
-    if (!backlog_.empty() || !next_backlog_.empty() || !uncompared_.empty()) due = now;
+    if (!backlog_.empty() || !next_backlog_.empty()) due = now;
+    if (!uncompared_.empty()) due = std::min(due, comparison_due_);
     return pack_ ? due - now : 1s;
 }
 
 void Unpacker::compare_all() {
     for (const auto& [name, known] : ledger_.files()) uncompared_.insert(name);
     uncompared_.insert(differing_.begin(), differing_.end());  // these may have been deleted
+}
+
+// While a difference is known, an operator may be waiting for its end. So there are no pauses then.
+Status Unpacker::compare_pages() {
+    const Instant began = boot_now();
+    if (uncompared_.empty() || began < comparison_due_) return ok_status();
+    do {
+        TANIST_TRY(compare_step());
+    } while (!uncompared_.empty() && boot_now() - began < kChoreLongest);
+    const Instant now = boot_now();
+    comparison_due_ = differing_.empty() ? now + background_pause(now - began, 1s) : now;
+    return ok_status();
 }
 
 // A whole file at once would hold its commits back. A file that is behind, locked or missing keeps
@@ -252,10 +266,7 @@ Status Unpacker::update_files(uint64_t bytes_max) {
     for (const bool gives_way : {false, true})
         TANIST_TRY(update_queue(gives_way, bytes_max, open_most));
     TANIST_TRY(check_backlog(bytes_max));
-    for (const Instant end = boot_now() + kChoreLongest;
-         bytes_max != UINT64_MAX && !uncompared_.empty() && boot_now() < end;)
-        TANIST_TRY(compare_step());
-    return ok_status();
+    return bytes_max == UINT64_MAX ? ok_status() : compare_pages();
 }
 
 // In the order of their turns. Only a few files can get a thread, so the other long ones stay out.

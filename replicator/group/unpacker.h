@@ -62,6 +62,7 @@ class Unpacker {
     std::vector<std::string> find_due(bool gives_way, bool does_all) const;
     Status update_queue(bool gives_way, uint64_t bytes_max, size_t open_most);
     Status check_backlog(uint64_t bytes_max);
+    Status compare_pages();
     Status compare_step();
     void save_differing();
     Status open_pack();
@@ -97,6 +98,7 @@ class Unpacker {
         std::string name;  // the present or the last one
         uint32_t pages = 0;
     } compared_;
+    Instant comparison_due_;
     NameSet differing_;
     NameSet differing_saved_;
     Error failure_;  // the last one

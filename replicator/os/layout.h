@@ -31,6 +31,7 @@
 //   restore.lock  held by restore_if_missing                archive/restore.h
 //   restored      the history that the database came from   archive/lineage.h
 //   verified      the last comparison of the replicas       primary/verifier.h
+//   verifying     the progress of the regular comparison    primary/pages/verify_schedule.h
 //   differs       the database differed from its primary's  status/differences.h
 //   hold          replica: an operator stopped applying     config/state/hold.h
 //   intent        replica: the LSN of the database          apply/intent.h
@@ -114,6 +115,7 @@ struct Layout {
     std::string restore_lock() const { return directory + "/restore.lock"; }
     std::string restored() const { return directory + "/restored"; }
     std::string verified() const { return directory + "/verified"; }
+    std::string verifying() const { return directory + "/verifying"; }
     std::string differs() const { return directory + "/differs"; }
     std::string hold() const { return directory + "/hold"; }
     std::string intent() const { return directory + "/intent"; }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "replicator/base/text/json_text.h"
-#include "replicator/group/packer.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -24,7 +23,6 @@ constexpr Nanos kCapturePatience = 10s;
 constexpr Nanos kPollAgain = 2ms;
 constexpr Nanos kStateWait = 500ms;
 constexpr size_t kPagesShown = 1000;
-constexpr int kRetriesAfterFailure = 24;  // within the usual interval
 
 // With ship=thread this thread runs during exit(), which would destroy a constant.
 Error verifier_stops() { return {Errc::busy, "the daemon stops"}; }
@@ -32,29 +30,6 @@ Error verifier_stops() { return {Errc::busy, "the daemon stops"}; }
 std::string describe(const PeerReport& peer) {
     return std::string("it is ") + to_string(peer.state) +
            (peer.reason.empty() ? "" : ": " + peer.reason);
-}
-
-// For the status. A replica that was not compared keeps the difference that was found before.
-void keep_result(const Layout& layout, const Json& report) {
-    const Json before = verified_json(layout);
-    Json kept{
-        {"unix_ns", unix_now_ns()}, {"position", report["position"]}, {"replicas", Json::array()}};
-    uint64_t total = 0;
-    for (const Json& replica : report["replicas"]) {
-        uint64_t pages = number(replica, "differing_pages");
-        if (!flag(replica, "compared"))
-            pages = std::max(pages, differing_pages_of(before, text(replica, "endpoint")));
-        total += pages;
-        kept["replicas"].push_back({{"endpoint", replica["endpoint"]},
-                                    {"compared", replica["compared"]},
-                                    {"differing_pages", pages}});
-    }
-    kept["differing_pages"] = total;
-    const std::string text = json_line(kept) + "\n";
-    if (Status written = replace_file(layout.verified(), view_of(text)); !written) {
-        note(NoteLevel::warning, "the result of a comparison is not kept",
-             {{"reason", written.error().message}});
-    }
 }
 
 }  // namespace
@@ -82,33 +57,6 @@ Status Verifier::begin() {
         [this] { std::call_once(begun_, [this] { thread_ = std::thread([this] { run(); }); }); });
 }
 
-void Verifier::start(Packer* packer) {
-    if (every_ == Nanos(0)) return;
-    packer_ = packer;
-    next_ = boot_now() + until_first();
-    if (const Status begun = begin(); !begun)
-        note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
-}
-
-// A comparison that has reached no replica counts as a failure.
-Nanos Verifier::interval() const {
-    const Json last = verified_json(layout_);
-    const Json& replicas = at(last, "replicas");
-    const auto is_compared = [](const Json& replica) { return flag(replica, "compared"); };
-    const bool has_failed =
-        !replicas.empty() && std::none_of(replicas.begin(), replicas.end(), is_compared);
-    return has_failed ? every_ / kRetriesAfterFailure : every_;
-}
-
-// The interval spans restarts, because engines may live for less than the interval. A time in the
-// future proves no recent comparison.
-Nanos Verifier::until_first() const {
-    Result<FileStat> last = stat_path(layout_.verified());
-    if (!last) last = stat_path(layout_.identity());  // a boot does not write it anew
-    const Nanos age(last ? file_clock_ns() - last->modified_ns : 0);
-    return std::clamp(interval() - std::chrono::abs(age), Nanos(0), every_);
-}
-
 void Verifier::order(Order order) {
     if (const Status begun = begin(); !begun) return order.answer(begun.error());
     orders_.put(std::move(order));
@@ -123,13 +71,15 @@ void Verifier::take(const std::string& endpoint, Lsn at, const SyncPages& differ
 void Verifier::run() {
     give_way(kShippingGivesWay);
     while (!orders_.closed()) {
-        const Nanos left = std::clamp(next_ - boot_now(), Nanos(0), Nanos(1h));
+        const Nanos left = std::clamp(step_due_ - boot_now(), Nanos(0), Nanos(1h));
         for (const Order& order : orders_.wait(left)) {
-            at_work_.store(true);
+            has_order_.store(true);
             order.answer(carry_out(order));
         }
-        if (boot_now() >= next_ && !orders_.closed()) compare_as_usual();
-        at_work_.store(false);
+        has_order_.store(false);
+        if (boot_now() < step_due_ || orders_.closed()) continue;
+        const Nanos pause = step_of_pass();
+        step_due_ = boot_now() + pause;
     }
     for (const Order& order : orders_.take()) order.answer(verifier_stops());
 }
@@ -182,77 +132,95 @@ Status Verifier::resync(const std::string& endpoint) {
                           : " does not follow just now; see: tanist status " + layout_.argument())};
 }
 
-void Verifier::compare_as_usual() {
-    at_work_.store(true);
-    const Result<std::string> report = compare();
-    const Nanos wait = report ? interval() : every_ / kRetriesAfterFailure;
-    next_ = boot_now() + wait;
-    if (packer_ != nullptr && wait == every_) packer_->compare_all();  // not at each retry
-    if (report || orders_.closed()) return;
-    note(NoteLevel::warning, "the replicas were not compared with this database",
-         {{"database", layout_.db}, {"reason", report.error().message}});
+std::vector<Verifier::Copy> Verifier::replicas() const {
+    std::vector<Copy> copies;
+    const uint64_t late = control_->late_peers.load();
+    for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
+        const PeerReport peer = control_.peer(i);
+        Copy& copy = copies.emplace_back();
+        copy.endpoint = peer.endpoint;
+        copy.shows = peer.applied;
+        copy.streams = peer.state == PeerState::streaming;
+        copy.applies_late = (late >> i & 1) != 0;
+        if (!copy.streams) {
+            copy.why_not = describe(peer);
+        } else if (peer.applied < log_.base().position.lsn) {
+            copy.why_not = "its database is so late that the log no longer has all it lacks";
+        }
+    }
+    return copies;
 }
 
 // An engine that was just started is still connecting. A replica that streams has applied `since`
 // soon, unless it applies late on purpose.
 std::vector<Verifier::Copy> Verifier::wait_for_replicas(Lsn since) {
     for (const Instant give_up = boot_now() + kConnectPatience;; pause_for(kPollAgain)) {
-        std::vector<Copy> copies;
-        bool all = true;
-        const uint64_t late = control_->late_peers.load();
-        for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
-            const PeerReport peer = control_.peer(i);
-            const bool streams = peer.state == PeerState::streaming;
-            all = all && streams && (peer.applied >= since || (late >> i & 1) != 0);
-            Copy& copy = copies.emplace_back();
-            copy.endpoint = peer.endpoint;
-            copy.shows = peer.applied;
-            if (!streams) {
-                copy.why_not = describe(peer);
-            } else if (peer.applied < log_.base().position.lsn) {
-                copy.why_not = "its database is so late that the log no longer has all it lacks";
-            }
-        }
+        std::vector<Copy> copies = replicas();
+        const bool all = std::ranges::all_of(copies, [&](const Copy& copy) {
+            return copy.streams && (copy.shows >= since || copy.applies_late);
+        });
         if ((all && !copies.empty()) || boot_now() >= give_up || orders_.closed()) return copies;
     }
 }
 
-Result<std::string> Verifier::compare() {
-    // An engine that was just started knows of no committed record yet.
-    const Lsn since = std::max(committed(), log_.base().position.lsn);
-    capture_.set_verifier_needs(since);
-    Result<std::string> report = compare_from(since);
-    capture_.set_verifier_needs(Lsn(UINT64_MAX));
-    return report;
-}
+// An engine that was just started knows of no committed record yet.
+Lsn Verifier::committed_in_log() const { return std::max(committed(), log_.base().position.lsn); }
 
-Result<std::string> Verifier::compare_from(Lsn since) {
+Result<std::string> Verifier::compare() {
     const Instant began = boot_now();
-    std::vector<Copy> copies = wait_for_replicas(since);
+    std::vector<Copy> copies = wait_for_replicas(committed_in_log());
     if (copies.empty()) {
         return Error{Errc::not_found, layout_.db + " has no replicas to compare with"};
     }
+    const Outcome whole = TANIST_TRY(compare_pages(std::move(copies), 1, Nanos::max()));
+    for (const Copy& copy : whole.copies) {
+        if (copy.why_not.empty() || !copy.differing.empty())
+            send_(copy.endpoint, Verdict{copy.differing.size()});
+    }
+    keep_result(whole);
+    finish_pass(whole);
+    return report_of(whole, boot_now() - began);
+}
+
+// Compares the pages from `first` on, for about `duration` at most.
+Result<Verifier::Outcome> Verifier::compare_pages(std::vector<Copy> copies, uint32_t first,
+                                                  Nanos duration) {
+    Lsn since = committed_in_log();
     for (const Copy& copy : copies) {
         if (copy.why_not.empty()) since = std::min(since, copy.shows);
     }
+    capture_.set_verifier_needs(since);
+    Result<Outcome> outcome = compare_since(since, std::move(copies), first, duration);
+    capture_.set_verifier_needs(Lsn(UINT64_MAX));
+    return outcome;
+}
+
+Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> copies,
+                                                  uint32_t first, Nanos duration) {
+    const Instant called = boot_now();
     PageAccess access(api_, layout_.db, capture_.file_use());
     auto source = TANIST_TRY(access.open());
     auto db_pages = TANIST_TRY(source->db_pages());
     Work work{std::move(copies), access, log_.reader(), PageChanges(since, db_pages), {}};
+    TANIST_TRY(take_log(work));
+    // A late replica makes these preparations long. They shall not take most of the time.
+    const Instant began = boot_now();
+    duration = std::max(duration, began - called);
     const auto together = static_cast<uint32_t>(kBytesTogether / source->page_bytes());
     // The page after the last one shows whether a replica's database is longer.
-    for (uint32_t first = 1; first <= db_pages + 1; first += together) {
-        TANIST_TRY(compare_range(work, first, together));
-    }
+    const uint64_t last = uint64_t{db_pages} + 1;
+    uint64_t next = std::min<uint64_t>(first, last);
+    do {
+        TANIST_TRY(compare_range(work, static_cast<uint32_t>(next), together));
+        next += together;
+    } while (next <= last && boot_now() - began < duration);
     TANIST_TRY(take_visible(work));
     for (Copy& copy : work.copies) {
         std::erase_if(copy.differing, [&](const auto& page) {
             return work.changes.last_change(page.first) > page.second;
         });
-        if (copy.why_not.empty() || !copy.differing.empty())
-            send_(copy.endpoint, Verdict{copy.differing.size()});
     }
-    return report_of(work, boot_now() - began);
+    return Outcome{std::move(work.copies), work.end, static_cast<uint32_t>(next > last ? 0 : next)};
 }
 
 Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
@@ -365,18 +333,42 @@ Status Verifier::take_visible(Work& work) {
 Status Verifier::take_log(Work& work) {
     work.end = log_.end().position;
     Status followed = work.changes.follow(*work.log, work.end.lsn);
+    capture_.set_verifier_needs(work.end.lsn);
     if (followed) return followed;
     return std::move(followed).error().in("the comparison was broken off, run it again");
 }
 
-std::string Verifier::report_of(const Work& work, Nanos took) const {
+// For the status. A replica that was not compared keeps the difference that was found before.
+void Verifier::keep_result(const Outcome& outcome) const {
+    const Json before = verified_json(layout_);
+    Json kept{{"unix_ns", unix_now_ns()},
+              {"position", to_string(outcome.at)},
+              {"replicas", Json::array()}};
+    uint64_t total = 0;
+    for (const Copy& copy : outcome.copies) {
+        const bool compared = copy.why_not.empty();
+        uint64_t pages = copy.differing.size();
+        if (!compared) pages = std::max(pages, differing_pages_of(before, copy.endpoint));
+        total += pages;
+        kept["replicas"].push_back(
+            {{"endpoint", copy.endpoint}, {"compared", compared}, {"differing_pages", pages}});
+    }
+    kept["differing_pages"] = total;
+    const std::string text = json_line(kept) + "\n";
+    if (Status written = replace_file(layout_.verified(), view_of(text)); !written) {
+        note(NoteLevel::warning, "the result of a comparison is not kept",
+             {{"reason", written.error().message}});
+    }
+}
+
+std::string Verifier::report_of(const Outcome& whole, Nanos took) const {
     Json report{{"database", layout_.db},
-                {"position", to_string(work.end)},
+                {"position", to_string(whole.at)},
                 {"seconds", static_cast<double>(took.count()) / 1e9},
                 {"differing_pages", 0},
                 {"replicas", Json::array()}};
     uint64_t total = 0;
-    for (const Copy& copy : work.copies) {
+    for (const Copy& copy : whole.copies) {
         total += copy.differing.size();
         std::vector<uint32_t> shown;
         for (const auto& [page, at] : copy.differing) {
@@ -393,7 +385,6 @@ std::string Verifier::report_of(const Work& work, Nanos took) const {
              {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});
     }
     report["differing_pages"] = total;
-    keep_result(layout_, report);
     return json_line(report);
 }
 

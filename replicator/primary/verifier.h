@@ -13,6 +13,9 @@
 // The file <db>-tanist/verified keeps a short form of the last report, for the status. Each
 // replica gets its own result, because a promotion needs it when this node is gone.
 //
+// An order gets a whole comparison at full speed. Without an order, the verifier makes slow passes
+// (pages/verify_schedule.h). Between the parts of a pass it needs neither the file nor the log.
+//
 // The work is done on a thread of its own, which starts with the first order, or at once if the
 // databases are compared regularly.
 #pragma once
@@ -31,6 +34,7 @@
 #include "replicator/primary/open_ask.h"
 #include "replicator/primary/pages/page_access.h"
 #include "replicator/primary/pages/page_changes.h"
+#include "replicator/primary/pages/verify_schedule.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
@@ -52,13 +56,13 @@ class Verifier {
     Verifier(const SqliteApi& api, Layout layout, Nanos every, Send send, Log& log,
              Control& control, CaptureLoop& capture);
     ~Verifier() { stop(); }
-    // Call it when the replicas can be reached. A group's `packer` compares its files at each
-    // regular comparison, and must live until stop(). Null: a single database.
+    // Call it when the replicas can be reached. A group's `packer` compares its files in each
+    // pass, and must live until stop(). Null: a single database.
     void start(Packer* packer);
     // Cancels the present work, and answers waiting orders with an error. Idempotent.
     void stop();
-    void order(Order order);                          // any thread
-    bool at_work() const { return at_work_.load(); }  // any thread
+    void order(Order order);                                                  // any thread
+    bool at_work() const { return has_order_.load() || is_in_pass_.load(); }  // any thread
     // A replica's answer. Ship thread.
     void take(const std::string& endpoint, Lsn at, const SyncPages& differing);
     // The state of a member has changed. Ship thread.
@@ -70,6 +74,8 @@ class Verifier {
         std::string endpoint;
         std::string why_not;  // why it is not compared; "": it is
         Lsn shows;            // its applied LSN when the comparison began
+        bool streams = false;
+        bool applies_late = false;  // on purpose
         // Pages that differ, and the record that the replica's database showed then.
         std::map<uint32_t, Lsn> differing;
         uint64_t changing = 0;  // ranges that changed each time they were compared
@@ -88,17 +94,22 @@ class Verifier {
         PageChanges changes;
         Position end;  // up to which `changes` knows the log
     };
+    struct Outcome {
+        std::vector<Copy> copies;
+        Position at;
+        uint32_t next_page = 0;  // zero: the comparison has reached the end
+    };
 
     Status begin();
     void run();
-    Nanos interval() const;
-    Nanos until_first() const;
-    void compare_as_usual();
     Result<std::string> carry_out(const Order& order);
     Status resync(const std::string& endpoint);
-    Result<std::string> compare();
-    Result<std::string> compare_from(Lsn since);
+    std::vector<Copy> replicas() const;
     std::vector<Copy> wait_for_replicas(Lsn since);
+    Result<std::string> compare();
+    Result<Outcome> compare_pages(std::vector<Copy> copies, uint32_t first, Nanos duration);
+    Result<Outcome> compare_since(Lsn since, std::vector<Copy> copies, uint32_t first,
+                                  Nanos duration);
     Status compare_range(Work& work, uint32_t first, uint32_t count);
     Result<std::vector<Copy*>> compare_once(Work& work, uint32_t first, uint32_t count,
                                             const std::vector<Copy*>& asked);
@@ -109,13 +120,24 @@ class Verifier {
     Status may_go_on(Work& work) const;
     Status take_log(Work& work);
     Status take_visible(Work& work);
-    std::string report_of(const Work& work, Nanos took) const;
+    void keep_result(const Outcome& outcome) const;
+    std::string report_of(const Outcome& whole, Nanos took) const;
     Lsn committed() const { return Lsn(control_->committed_lsn.load(std::memory_order_acquire)); }
+    Lsn committed_in_log() const;
+
+    // verifier_pass.cc
+    Nanos step_of_pass();
+    Status compare_part(std::vector<Copy> copies, uint32_t first);
+    Outcome with_earlier_finishers(Outcome part, const Json& before) const;
+    void postpone(const std::string& endpoint, const std::string& reason);
+    void finish_pass(const Outcome& whole);
+    void keep_schedule() const;
 
     const SqliteApi& api_;
     Layout layout_;
     Nanos every_;
-    Instant next_{INT64_MAX};  // the next comparison without an order
+    std::optional<VerifySchedule> schedule_;  // nothing: only orders
+    Instant step_due_{INT64_MAX};
     Send send_;
     Log& log_;
     Control& control_;
@@ -129,7 +151,8 @@ class Verifier {
     OpenAsk open_ask_;
     SyncAsk sent_ask_;  // its message, for a replica that comes back
     uint32_t asks_ = 0;
-    std::atomic<bool> at_work_{false};
+    std::atomic<bool> has_order_{false};
+    std::atomic<bool> is_in_pass_{false};  // also in the pause between two parts
     std::once_flag begun_;
     std::thread thread_;
 };

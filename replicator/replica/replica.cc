@@ -87,7 +87,8 @@ Status Replica::State::open(bool replace) {
     // When this node becomes primary again, it archives everything that its log has then.
     TANIST_TRY(remove_path(shared.layout.archived()));
     TANIST_TRY(remove_path(shared.layout.archived_earlier()));
-    TANIST_TRY(remove_path(shared.layout.verified()));  // valid only on a primary
+    TANIST_TRY(remove_path(shared.layout.verified()));  // both are valid only on a primary
+    TANIST_TRY(remove_path(shared.layout.verifying()));
     if (shared.node.group.is_zero()) return ok_status();
     const bool has_lost_intent = TANIST_TRY(intent_is_lost(shared.layout));
     const bool settled = TANIST_TRY(

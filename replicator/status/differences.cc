@@ -28,13 +28,30 @@ std::string why_files_differ(const Layout& group, Role role) {
            group.differing();
 }
 
+Json read_verifier_file(const std::string& path) {
+    constexpr uint64_t kVerifierFileBytesMax = 256 << 10;
+    const Result<Bytes> text = read_file(path, kVerifierFileBytesMax);
+    return text ? parse_json(as_text(*text)) : Json();
+}
+
 }  // namespace
 
+Json verifying_json(const Layout& layout) { return read_verifier_file(layout.verifying()); }
+
+Json unfinished_replicas(const Layout& layout, const Json& status) {
+    const Json pass = verifying_json(layout);
+    Json unfinished = Json::array();
+    for (const Json& member : at(status, "replicas")) {
+        for (const Json& replica : at(pass, "replicas")) {
+            if (text(replica, "endpoint") == text(member, "endpoint"))
+                unfinished.push_back(replica);
+        }
+    }
+    return unfinished;
+}
+
 Json verified_json(const Layout& layout) {
-    constexpr uint64_t kVerifiedBytesMax = 64 << 10;
-    const Result<Bytes> text = read_file(layout.verified(), kVerifiedBytesMax);
-    if (!text) return {};
-    Json json = parse_json(as_text(*text));
+    Json json = read_verifier_file(layout.verified());
     if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
     const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
     json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;

@@ -11,6 +11,11 @@
 
 namespace tanist {
 
+// The progress of the regular comparison (primary/pages/verify_schedule.h). No object: none is
+// kept.
+Json verifying_json(const Layout& layout);
+// Its entries for the replicas in a primary's status.
+Json unfinished_replicas(const Layout& layout, const Json& status);
 // The result of the last comparison of the replicas' databases. Null: there was none.
 Json verified_json(const Layout& layout);
 // The pages in which one replica differed then.

@@ -500,6 +500,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     add_problem(json, "differs", why_node_differs(layout, role));
     if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
     if (role == Role::primary && live) count_verified(json);
+    if (role == Role::primary) json["verifying"] = unfinished_replicas(layout, json);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live) add_notice(json, describe_removed(layout));

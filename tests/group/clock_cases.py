@@ -46,6 +46,8 @@ def the_copy_from_before_a_sync_outlasts_the_correction_of_the_clock(lab):
 @case
 def a_short_lived_engine_compares_the_replicas_if_no_recent_time_is_known(lab):
     create(A), set_up(lab)
-    for name, offset in ('identity', -400 * DAY), ('verified', 400 * DAY):
-        lab.stop('a'), os.utime(f'{A}-tanist/{name}', (time.time() + offset,) * 2), start(lab, 'a', '--verify-every', '24h')
-        eventually(lambda: any(os.path.getmtime(path) <= time.time() for path in glob.glob(A + '-tanist/verified')))
+    for offset in -400 * DAY, 400 * DAY:
+        lab.stop('a'), os.utime(A + '-tanist/identity', (time.time() + offset,) * 2)
+        for path in glob.glob(A + '-tanist/verif*'):
+            os.remove(path)
+        start(lab, 'a'), eventually(lambda: lab.must('status', A)['verified'])

@@ -2,7 +2,9 @@
 import mmap
 import shutil
 
+from bad_block_cases import spoil, with_bad_blocks
 from groups import *
+from network_cases import relay
 from sync_cases import A, B, create_with_backup, set_up, start
 
 
@@ -27,11 +29,53 @@ def a_comparison_ends_as_soon_as_a_backup_is_copied_over_the_database(lab):
     restore_during_comparison(lab, shutil.copy)
 
 
+def restart_a_day_later(lab, *options):
+    lab.stop('a'), os.utime(A + '-tanist/identity', (time.time() - 25 * 3600,) * 2), start(lab, 'a', *options)
+
+
+def next_pages(lab):
+    return [replica['next_page'] for replica in lab.must('status', A)['verifying']]
+
+
+def ends_with(lab, **counts):
+    eventually(lambda: counts.items() <= (lab.must('status', A)['verified'] or {}).items())
+
+
 @case
-def a_comparison_that_reaches_no_replica_does_not_count_for_a_day(lab):
-    create(A), set_up(lab), lab.stop('b'), lab.tanist('verify', A), lab.stop('a'), start(lab, 'b')
-    os.utime(A + '-tanist/verified', (time.time() - 7200,) * 2), start(lab, 'a', '--verify-every', '24h')
-    eventually(lambda: lab.must('status', A)['verified']['uncompared'] == 0)
+@with_bad_blocks
+def a_daily_pass_finds_a_difference_without_any_setting(lab):
+    create(A, megabytes=5), set_up(lab), spoil(B, 4096000), restart_a_day_later(lab)
+    eventually(lambda: 'in 1 page;' in lab.problems(A) and os.path.exists(B + '-tanist/differs'))
+
+
+@case
+def a_daily_pass_waits_for_an_absent_replica_and_delays_no_other(lab):
+    create(A), set_up(lab), start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c'), lab.stop('c')
+    restart_a_day_later(lab), ends_with(lab, uncompared=1)
+    start(lab, 'c'), ends_with(lab, uncompared=0), eventually(lambda: next_pages(lab) == [])
+
+
+@case
+@with_bad_blocks
+def a_daily_pass_continues_after_a_restart_and_reads_no_page_again(lab):
+    create(A, megabytes=5), set_up(lab), relay(lab, 'b', delay=0.15), restart_a_day_later(lab)
+    eventually(lambda: next_pages(lab) > [1]), lab.stop('a'), spoil(A, 409600)
+    start(lab, 'a'), ends_with(lab, uncompared=0, differing_pages=0)
+
+
+@case
+@with_bad_blocks
+def a_daily_pass_that_fails_says_why_until_a_comparison_succeeds(lab):
+    create(A, megabytes=1), set_up(lab), spoil(A, 409600), restart_a_day_later(lab)
+    eventually(lambda: 'the regular comparison with' in str(lab.tanist('doctor', A)))
+    os.remove('bad'), lab.must('verify', A)
+    assert next_pages(lab) == []
+
+
+@case
+def a_daily_pass_leaves_the_status_when_it_is_turned_off(lab):
+    create(A), set_up(lab), lab.stop('b'), restart_a_day_later(lab), eventually(lambda: next_pages(lab) == [1])
+    restart_a_day_later(lab, '--verify-every', 'off'), eventually(lambda: next_pages(lab) == [])
 
 
 def change_unseen(lab, at):

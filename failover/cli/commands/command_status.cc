@@ -197,6 +197,18 @@ std::string render_verified(const Json& status) {
            (uncompared == 0 ? "" : "; replicas not compared: " + std::to_string(uncompared)) + "\n";
 }
 
+// A line for each replica that has not finished the regular comparison.
+std::string render_verifying(const Json& status) {
+    std::string out;
+    for (const Json& replica : at(status, "verifying")) {
+        const std::string failure = text(replica, "failure");
+        out += "  verifying  " + text(replica, "endpoint") + ", next page " +
+               std::to_string(number(replica, "next_page")) +
+               (failure.empty() ? "" : "; the last try failed: " + failure) + "\n";
+    }
+    return out;
+}
+
 // "" unless the replica applies late on purpose.
 std::string render_late(const Json& status) {
     const Json& late = at(status, "late");
@@ -284,7 +296,7 @@ std::string render(const Json& status) {
     } else if (flag(at(status, "commits_confirmed"), "ordered")) {
         out += "  degrade    ordered while a member is missing; every ack in use is met\n";
     }
-    out += render_archive(status) + render_verified(status);
+    out += render_archive(status) + render_verified(status) + render_verifying(status);
     out += "  at risk    " + say_lag(at(status, "data_at_risk")) + "\n";
     return out + render_replicas(status);
 }

@@ -352,6 +352,17 @@ void find_other_problems(const Json& problems, Findings& findings) {
     }
 }
 
+void find_failed_comparisons(const Layout& layout, const Json& status, Findings& findings) {
+    for (const Json& replica : at(status, "verifying")) {
+        const std::string failure = text(replica, "failure");
+        if (failure.empty()) continue;
+        findings.warns(
+            "verify",
+            "the regular comparison with " + text(replica, "endpoint") + " failed: " + failure,
+            "it is repeated later; to repeat it now: tanist verify " + layout.argument());
+    }
+}
+
 }  // namespace
 
 void find_replication(const Layout& layout, Findings& findings) {
@@ -384,6 +395,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     if (node->role == Role::primary) {
         if (!runs && path_exists(layout.log())) find_unlogged(layout, last, findings);
         find_replicas(layout, status, last, findings);
+        find_failed_comparisons(layout, status, findings);
         find_archive(at(status, "archive"), findings);
         find_restore(layout, node->group, last, findings);
     }

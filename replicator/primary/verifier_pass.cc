@@ -1,0 +1,127 @@
+// The verifier's regular work: the passes of pages/verify_schedule.h.
+#include "replicator/group/packer.h"
+#include "replicator/os/notes.h"
+#include "replicator/primary/verifier.h"
+#include "replicator/status/differences.h"
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kPartLasts = 200ms;
+constexpr Nanos kLookForReplicas = 1s;
+constexpr Nanos kLookAtClock = 1h;  // somebody may set it
+
+}  // namespace
+
+void Verifier::start(Packer* packer) {
+    // The status must not show a pass that nobody continues.
+    if (every_ == Nanos(0)) return static_cast<void>(remove_path(layout_.verifying()));
+    packer_ = packer;
+    const Result<FileStat> identity = stat_path(layout_.identity());  // a boot does not write it
+    schedule_.emplace(every_, verifying_json(layout_), identity ? identity->modified_ns : 0);
+    step_due_ = boot_now() + kLookForReplicas;
+    if (const Status begun = begin(); !begun)
+        note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
+}
+
+// Returns the time until the next step.
+Nanos Verifier::step_of_pass() {
+    std::vector<Copy> copies = replicas();
+    VerifySchedule::Replicas members, available;
+    for (const Copy& copy : copies) {
+        members.push_back(copy.endpoint);
+        if (copy.why_not.empty()) available.push_back(copy.endpoint);
+    }
+    if (!members.empty() && schedule_->until_pass(file_clock_ns()) == Nanos(0)) {
+        schedule_->begin_pass(members, file_clock_ns());
+        keep_schedule();
+        if (packer_ != nullptr) packer_->compare_all();
+    }
+    const Instant began = boot_now();
+    const auto part = schedule_->next_part(available, began);
+    if (!part) {
+        is_in_pass_.store(false);
+        if (members.empty() || schedule_->awaits_any()) return kLookForReplicas;
+        return std::min(schedule_->until_pass(file_clock_ns()), kLookAtClock);
+    }
+    is_in_pass_.store(true);
+    std::erase_if(copies, [&](const Copy& copy) {
+        return std::ranges::count(part->replicas, copy.endpoint) == 0;
+    });
+    if (const Status done = compare_part(std::move(copies), part->first_page); !done) {
+        for (const std::string& endpoint : part->replicas) postpone(endpoint, done.error().message);
+    }
+    keep_schedule();
+    is_in_pass_.store(schedule_->next_part(available, boot_now()).has_value());
+    return schedule_->pause_after(boot_now() - began);
+}
+
+// The parts of a pass may be days apart. So only a whole comparison reports a difference, or ends
+// one that is known.
+Status Verifier::compare_part(std::vector<Copy> copies, uint32_t first) {
+    const Outcome part = TANIST_TRY(compare_pages(std::move(copies), first, kPartLasts));
+    const Json before = verified_json(layout_);
+    const auto may_differ = [&](const Copy& copy) {
+        return !copy.differing.empty() ||
+               (copy.why_not.empty() && differing_pages_of(before, copy.endpoint) != 0);
+    };
+    if (std::ranges::any_of(part.copies, may_differ)) {
+        TANIST_TRY(compare());
+        for (const Copy& copy : part.copies) postpone(copy.endpoint, "it stopped answering");
+        return ok_status();
+    }
+    bool has_finished = false;
+    for (const Copy& copy : part.copies) {
+        if (!copy.why_not.empty()) {
+            postpone(copy.endpoint, copy.why_not);
+        } else if (part.next_page != 0) {
+            schedule_->advance(copy.endpoint, part.next_page);
+        } else {
+            schedule_->finish(copy.endpoint);
+            has_finished = true;
+        }
+    }
+    if (has_finished) keep_result(with_earlier_finishers(part, before));
+    return ok_status();
+}
+
+// Replicas finish a pass at different times, but the status has one result for all of them.
+Verifier::Outcome Verifier::with_earlier_finishers(Outcome part, const Json& before) const {
+    for (const Json& replica : at(before, "replicas")) {
+        const std::string endpoint = text(replica, "endpoint");
+        if (std::ranges::count(part.copies, endpoint, &Copy::endpoint) != 0) continue;
+        if (!control_.peer_at(endpoint)) continue;
+        Copy& copy = part.copies.emplace_back();
+        copy.endpoint = endpoint;
+        if (schedule_->awaits(endpoint) || !flag(replica, "compared") ||
+            number(replica, "differing_pages") != 0)
+            copy.why_not = "it was not found equal in this pass";
+    }
+    return part;
+}
+
+void Verifier::postpone(const std::string& endpoint, const std::string& reason) {
+    if (orders_.closed() || !schedule_->awaits(endpoint)) return;
+    schedule_->postpone(endpoint, reason, boot_now());
+    note(NoteLevel::warning, "a replica was not compared with this database",
+         {{"database", layout_.db}, {"replica", endpoint}, {"reason", reason}});
+}
+
+// A whole comparison does the rest of a pass.
+void Verifier::finish_pass(const Outcome& whole) {
+    if (!schedule_ || !schedule_->awaits_any()) return;
+    for (const Copy& copy : whole.copies) {
+        if (copy.why_not.empty()) schedule_->finish(copy.endpoint);
+    }
+    keep_schedule();
+}
+
+void Verifier::keep_schedule() const {
+    const std::string text = json_line(schedule_->to_json()) + "\n";
+    if (const Status written = replace_file(layout_.verifying(), view_of(text)); !written) {
+        note(NoteLevel::warning, "the progress of a comparison is not kept",
+             {{"reason", written.error().message}});
+    }
+}
+
+}  // namespace tanist
