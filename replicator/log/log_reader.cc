@@ -361,6 +361,9 @@ Result<bool> LogReader::is_aborted(const RecordHeader& record) {
     const auto aborts = [&](const StoredHead& next) {
         return next.header.kind == RecordKind::abort && next.header.subject == record.lsn;
     };
+    // This check comes first. If the record arrived after present(), `other` would walk the open
+    // segment again.
+    if (next_lsn > s.open.last && !s.place_of(next_lsn)) return false;
     if (s.present(next_lsn)) {
         s.peeked = TANIST_TRY(s.confirm(next_lsn, s.decode_next()));
         return aborts(*s.peeked);
