@@ -14,6 +14,7 @@ namespace {
 
 // A replica applies nothing while it hashes a range.
 constexpr size_t kBytesTogether = 2u << 20;
+constexpr Nanos kPartLasts = 200ms;
 constexpr int kComparisonsMax = 10;
 constexpr Nanos kReplicaPatience = 30s;  // for one range
 constexpr Nanos kReturnPatience = limits::kPeerSilentAfter + 2 * limits::kReconnectMax;
@@ -86,7 +87,10 @@ void Verifier::run() {
 
 Result<std::string> Verifier::carry_out(const Order& order) {
     if (!order.resync.empty()) TANIST_TRY(resync(order.resync));
-    return compare();
+    const Instant began = boot_now();
+    const Outcome whole = TANIST_TRY(compare_whole());
+    send_verdicts(whole);
+    return report_of(whole, boot_now() - began);
 }
 
 void Verifier::heard(const std::string& endpoint, PeerState state) {
@@ -166,37 +170,38 @@ std::vector<Verifier::Copy> Verifier::wait_for_replicas(Lsn since) {
 // An engine that was just started knows of no committed record yet.
 Lsn Verifier::committed_in_log() const { return std::max(committed(), log_.base().position.lsn); }
 
-Result<std::string> Verifier::compare() {
-    const Instant began = boot_now();
+Result<Verifier::Outcome> Verifier::compare_whole() {
     std::vector<Copy> copies = wait_for_replicas(committed_in_log());
     if (copies.empty()) {
         return Error{Errc::not_found, layout_.db + " has no replicas to compare with"};
     }
-    const Outcome whole = TANIST_TRY(compare_pages(std::move(copies), 1, Nanos::max()));
-    for (const Copy& copy : whole.copies) {
+    Outcome whole = TANIST_TRY(compare_pages(std::move(copies), 1, Extent::whole));
+    keep_result(whole);
+    finish_pass(whole);
+    return whole;
+}
+
+void Verifier::send_verdicts(const Outcome& outcome) const {
+    for (const Copy& copy : outcome.copies) {
         if (copy.why_not.empty() || !copy.differing.empty())
             send_(copy.endpoint, Verdict{copy.differing.size()});
     }
-    keep_result(whole);
-    finish_pass(whole);
-    return report_of(whole, boot_now() - began);
 }
 
-// Compares the pages from `first` on, for about `duration` at most.
 Result<Verifier::Outcome> Verifier::compare_pages(std::vector<Copy> copies, uint32_t first,
-                                                  Nanos duration) {
+                                                  Extent extent) {
     Lsn since = committed_in_log();
     for (const Copy& copy : copies) {
         if (copy.why_not.empty()) since = std::min(since, copy.shows);
     }
     capture_.set_verifier_needs(since);
-    Result<Outcome> outcome = compare_since(since, std::move(copies), first, duration);
+    Result<Outcome> outcome = compare_since(since, std::move(copies), first, extent);
     capture_.set_verifier_needs(Lsn(UINT64_MAX));
     return outcome;
 }
 
 Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> copies,
-                                                  uint32_t first, Nanos duration) {
+                                                  uint32_t first, Extent extent) {
     const Instant called = boot_now();
     PageAccess access(api_, layout_.db, capture_.file_use());
     auto source = TANIST_TRY(access.open());
@@ -205,7 +210,10 @@ Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> c
     TANIST_TRY(take_log(work));
     // A late replica makes these preparations long. They shall not take most of the time.
     const Instant began = boot_now();
-    duration = std::max(duration, began - called);
+    const auto part_is_over = [&] {
+        const bool close_waits = control_->last_closes.load() != control_->last_closes_done.load();
+        return close_waits || boot_now() - began >= std::max(kPartLasts, began - called);
+    };
     const auto together = static_cast<uint32_t>(kBytesTogether / source->page_bytes());
     // The page after the last one shows whether a replica's database is longer.
     const uint64_t last = uint64_t{db_pages} + 1;
@@ -213,7 +221,7 @@ Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> c
     do {
         TANIST_TRY(compare_range(work, static_cast<uint32_t>(next), together));
         next += together;
-    } while (next <= last && boot_now() - began < duration);
+    } while (next <= last && (extent == Extent::whole || !part_is_over()));
     TANIST_TRY(take_visible(work));
     for (Copy& copy : work.copies) {
         std::erase_if(copy.differing, [&](const auto& page) {
@@ -327,6 +335,7 @@ Status Verifier::take_visible(Work& work) {
         pause_for(time);
         return may_go_on(work);
     }));
+    if (capture_.view().is_restored.load()) return Error{Errc::busy, kRestoredInUse};
     return take_log(work);
 }
 
@@ -352,6 +361,9 @@ void Verifier::keep_result(const Outcome& outcome) const {
         total += pages;
         kept["replicas"].push_back(
             {{"endpoint", copy.endpoint}, {"compared", compared}, {"differing_pages", pages}});
+        if (copy.differing.empty()) continue;
+        note(NoteLevel::error, "a replica's database differs",
+             {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});
     }
     kept["differing_pages"] = total;
     const std::string text = json_line(kept) + "\n";
@@ -380,9 +392,6 @@ std::string Verifier::report_of(const Outcome& whole, Nanos took) const {
                                       {"differing_pages", copy.differing.size()},
                                       {"pages", shown},
                                       {"restless_ranges", copy.changing}});
-        if (copy.differing.empty()) continue;
-        note(NoteLevel::error, "a replica's database differs",
-             {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});
     }
     report["differing_pages"] = total;
     return json_line(report);

@@ -94,6 +94,7 @@ class Verifier {
         PageChanges changes;
         Position end;  // up to which `changes` knows the log
     };
+    enum class Extent { whole, part };
     struct Outcome {
         std::vector<Copy> copies;
         Position at;
@@ -106,10 +107,11 @@ class Verifier {
     Status resync(const std::string& endpoint);
     std::vector<Copy> replicas() const;
     std::vector<Copy> wait_for_replicas(Lsn since);
-    Result<std::string> compare();
-    Result<Outcome> compare_pages(std::vector<Copy> copies, uint32_t first, Nanos duration);
+    Result<Outcome> compare_whole();
+    void send_verdicts(const Outcome& outcome) const;
+    Result<Outcome> compare_pages(std::vector<Copy> copies, uint32_t first, Extent extent);
     Result<Outcome> compare_since(Lsn since, std::vector<Copy> copies, uint32_t first,
-                                  Nanos duration);
+                                  Extent extent);
     Status compare_range(Work& work, uint32_t first, uint32_t count);
     Result<std::vector<Copy*>> compare_once(Work& work, uint32_t first, uint32_t count,
                                             const std::vector<Copy*>& asked);
@@ -128,6 +130,7 @@ class Verifier {
     // verifier_pass.cc
     Nanos step_of_pass();
     Status compare_part(std::vector<Copy> copies, uint32_t first);
+    Status confirm_difference(const std::vector<Copy>& suspects);
     Outcome with_earlier_finishers(Outcome part, const Json& before) const;
     void postpone(const std::string& endpoint, const std::string& reason);
     void finish_pass(const Outcome& whole);

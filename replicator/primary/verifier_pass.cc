@@ -7,7 +7,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kPartLasts = 200ms;
 constexpr Nanos kLookForReplicas = 1s;
 constexpr Nanos kLookAtClock = 1h;  // somebody may set it
 
@@ -30,7 +29,7 @@ Nanos Verifier::step_of_pass() {
     VerifySchedule::Replicas members, available;
     for (const Copy& copy : copies) {
         members.push_back(copy.endpoint);
-        if (copy.why_not.empty()) available.push_back(copy.endpoint);
+        if (copy.streams) available.push_back(copy.endpoint);
     }
     if (!members.empty() && schedule_->until_pass(file_clock_ns()) == Nanos(0)) {
         schedule_->begin_pass(members, file_clock_ns());
@@ -56,20 +55,15 @@ Nanos Verifier::step_of_pass() {
     return schedule_->pause_after(boot_now() - began);
 }
 
-// The parts of a pass may be days apart. So only a whole comparison reports a difference, or ends
-// one that is known.
 Status Verifier::compare_part(std::vector<Copy> copies, uint32_t first) {
-    const Outcome part = TANIST_TRY(compare_pages(std::move(copies), first, kPartLasts));
+    const Outcome part = TANIST_TRY(compare_pages(std::move(copies), first, Extent::part));
     const Json before = verified_json(layout_);
-    const auto may_differ = [&](const Copy& copy) {
+    std::vector<Copy> suspects;
+    std::ranges::copy_if(part.copies, std::back_inserter(suspects), [&](const Copy& copy) {
         return !copy.differing.empty() ||
                (copy.why_not.empty() && differing_pages_of(before, copy.endpoint) != 0);
-    };
-    if (std::ranges::any_of(part.copies, may_differ)) {
-        TANIST_TRY(compare());
-        for (const Copy& copy : part.copies) postpone(copy.endpoint, "it stopped answering");
-        return ok_status();
-    }
+    });
+    if (!suspects.empty()) return confirm_difference(suspects);
     bool has_finished = false;
     for (const Copy& copy : part.copies) {
         if (!copy.why_not.empty()) {
@@ -81,7 +75,26 @@ Status Verifier::compare_part(std::vector<Copy> copies, uint32_t first) {
             has_finished = true;
         }
     }
-    if (has_finished) keep_result(with_earlier_finishers(part, before));
+    if (!has_finished) return ok_status();
+    keep_result(with_earlier_finishers(part, before));
+    send_verdicts(part);
+    return ok_status();
+}
+
+// The parts of a pass may be days apart. So only a whole comparison counts the differing pages.
+Status Verifier::confirm_difference(const std::vector<Copy>& suspects) {
+    // This engine may end before the comparison does.
+    for (const Copy& copy : suspects)
+        schedule_->postpone(copy.endpoint, "it may differ, and no whole comparison has ended yet",
+                            boot_now());
+    keep_schedule();
+    const Outcome whole = TANIST_TRY(compare_whole());
+    // A replica that is told of a difference leaves its load balancer, and refuses a promotion. If
+    // no replica equals this database, this one may be the damaged side.
+    const auto is_equal = [](const Copy& copy) {
+        return copy.why_not.empty() && copy.differing.empty();
+    };
+    if (std::ranges::any_of(whole.copies, is_equal)) send_verdicts(whole);
     return ok_status();
 }
 

@@ -29,6 +29,10 @@ def a_comparison_ends_as_soon_as_a_backup_is_copied_over_the_database(lab):
     restore_during_comparison(lab, shutil.copy)
 
 
+def set_up_three(lab):
+    set_up(lab), start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c')
+
+
 def restart_a_day_later(lab, *options):
     lab.stop('a'), os.utime(A + '-tanist/identity', (time.time() - 25 * 3600,) * 2), start(lab, 'a', *options)
 
@@ -43,14 +47,36 @@ def ends_with(lab, **counts):
 
 @case
 @with_bad_blocks
-def a_daily_pass_finds_a_difference_without_any_setting(lab):
-    create(A, megabytes=5), set_up(lab), spoil(B, 4096000), restart_a_day_later(lab)
-    eventually(lambda: 'in 1 page;' in lab.problems(A) and os.path.exists(B + '-tanist/differs'))
+def a_daily_pass_finds_a_difference_without_any_setting_and_tells_the_replica(lab):
+    create(A, megabytes=5), set_up_three(lab), spoil(B, 4096000), restart_a_day_later(lab)
+    eventually(lambda: 'in 1 page;' in lab.problems(A) and 'differs from its primary' in lab.problems(B))
+
+
+@case
+def a_daily_pass_blames_no_replica_if_the_primary_may_be_damaged(lab):
+    with map_for_unseen_writes(lab, 409700) as mapped:
+        set_up_three(lab), lab.stop('a'), start(lab, 'a', '--verify-every', '1s')
+        mapped[409700] ^= 1
+        eventually(lambda: open('a.log').read().count('database differs') >= 4), lab.kill('a')
+    assert not glob.glob('*/x.db-tanist/differs')
+
+
+@case
+def a_daily_pass_ends_a_difference_that_a_former_primary_has_found(lab):
+    create(A), set_up(lab), pathlib.Path(B + '-tanist/differs').touch(), restart_a_day_later(lab)
+    eventually(lambda: not os.path.exists(B + '-tanist/differs'))
+
+
+@case
+def a_comparison_refuses_a_backup_that_was_copied_under_an_open_program(lab):
+    create_with_backup(0), set_up(lab), (db := lab.waiting(A, 'applied:1')).execute('CREATE TABLE u(v)')
+    subprocess.check_call(['cp', 'backup', A])
+    assert 'error' in lab.tanist('verify', A) and not lab.must('status', A)['verified']
 
 
 @case
 def a_daily_pass_waits_for_an_absent_replica_and_delays_no_other(lab):
-    create(A), set_up(lab), start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c'), lab.stop('c')
+    create(A), set_up_three(lab), lab.stop('c')
     restart_a_day_later(lab), ends_with(lab, uncompared=1)
     start(lab, 'c'), ends_with(lab, uncompared=0), eventually(lambda: next_pages(lab) == [])
 
@@ -78,13 +104,18 @@ def a_daily_pass_leaves_the_status_when_it_is_turned_off(lab):
     restart_a_day_later(lab, '--verify-every', 'off'), eventually(lambda: next_pages(lab) == [])
 
 
-def change_unseen(lab, at):
+def map_for_unseen_writes(lab, at):
     """A second write to a mapped page changes no time of the file, and causes no event."""
-    lab.small_disk('a'), create(A, "'good'", megabytes=1), create('a/y.db')
+    lab.small_disk('a'), create(A, "'good'", megabytes=1)
     with open(A, 'r+b') as file:
         mapped = mmap.mmap(file.fileno(), 0)
     mapped[at] = mapped[at]
-    lab.cluster(verify_every='1s')
+    return mapped
+
+
+def change_unseen(lab, at):
+    mapped = map_for_unseen_writes(lab, at)
+    create('a/y.db'), lab.cluster(verify_every='1s')
     mapped[at:at + 4] = b'evil'
     return mapped
 
