@@ -106,7 +106,7 @@ class CaptureLoop {
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
     // refused: a new connection would not get the engine's -wal and -shm. A mark that it writes
-    // would destroy commits, or miss the programs.
+    // would destroy commits, or miss the programs. busy: the same, until a reader has closed.
     Status check_wal_is_shared();
     // refused: the file was restored under a program, and a commit would join the former WAL to it.
     // Includes check_wal_is_shared().

@@ -439,6 +439,8 @@ Result<uint32_t> CaptureLoop::admit_reader() {
         const std::string why = options_.layout.db + " is missing, or is being replaced";
         return Error{Errc::busy, problem_.empty() ? why : problem_};
     }
+    // The reader would open or create another WAL, and read it by the wal-index of ours.
+    if (capturer_ && !wal_is_ours()) return removed_under_program("-wal");
     if (file_use_.readers.fetch_add(1) == 0) read_since_ = boot_now();
     return file_use_.replaced.load();
 }
@@ -494,6 +496,9 @@ bool CaptureLoop::wal_is_of_file() {
 Status CaptureLoop::check_wal_is_shared() {
     if (options_.layout.is_group()) return ok_status();
     const std::lock_guard lock(poll_mutex_);
+    // A reader that outlasts capture passes the former wal-index on to each new connection here.
+    if (!capturer_ && file_use_.readers.load() != 0)
+        return Error{Errc::busy, "a sync or a comparison still reads the former files; try again"};
     if (!capturer_) return ok_status();
     if (capturer_->has_former_index()) return removed_under_program("-shm");
     const Result<FileStat> named = stat_path(options_.layout.db + "-wal");

@@ -1,12 +1,12 @@
 """The role changes while a program uses another -shm or -wal than the engine."""
 from groups import *
-from hidden_restore_cases import paused, removed_under_the_engine
+from hidden_restore_cases import kill_program, paused, removed_under_the_engine
 from limit_cases import application
 from sync_cases import A, B, set_up, start
 
 
-def demotion_saves_commit(lab, *suffixes):
-    with removed_under_the_engine(lab, *suffixes):
+def demotion_saves_commit(lab, *suffixes, removal=removed_under_the_engine):
+    with removal(lab, *suffixes):
         insert(db := stock(A).thing, 3), lab.must('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
     eventually(lambda: 'cannot become a replica yet' in open('a.log').read() and 'end all programs' in lab.problems(A))
     insert(db, 4), db.close(), (saved := eventually(lambda: lab.must('diverged', 'list', A)['diverged'])), shows(A, 1, 2)
@@ -23,6 +23,29 @@ def a_demotion_saves_the_commits_beside_a_later_shm(lab):
 @case
 def a_demotion_saves_the_commits_beside_a_later_shm_and_wal(lab):
     demotion_saves_commit(lab, '-shm', '-wal')
+
+
+@contextlib.contextmanager
+def removed_under_a_comparison(lab, *suffixes):
+    wal_descriptors = lambda: sum(path.endswith('x.db-wal') for path in lab.open_files('a'))
+    create(A, 1, megabytes=3), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    eventually(lambda: wal_descriptors() == 3, 'only capture has the database open')
+    with contextlib.ExitStack() as later:
+        with lab.hanging_thread('b', 'apply'):
+            beside(lab.tanist, 'verify', A), eventually(lambda: wal_descriptors() == 4), later.enter_context(paused(lab))
+        kill_program(lab), [os.remove(A + suffix) for suffix in suffixes]
+        yield
+
+
+@case
+def a_demotion_saves_the_commits_of_a_later_wal_while_a_comparison_reads_the_former(lab):
+    demotion_saves_commit(lab, '-shm', '-wal', removal=removed_under_a_comparison)
+
+
+@case
+def a_comparison_beside_a_removed_wal_says_so_and_creates_no_other(lab):
+    create(A, 1), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2), os.remove(A + '-wal')
+    assert '-wal was removed' in str(lab.tanist('verify', A)) and not os.path.exists(A + '-wal')
 
 
 @case

@@ -17,7 +17,7 @@ struct FileUse {
     // How often another file took the database's path. Readers of the earlier file must close it.
     std::atomic<uint32_t> replaced{0};
     // Waits until capture has the file open, counts the reader, and returns `replaced`.
-    // busy: capture cannot open the file now.
+    // busy: capture cannot open the file now. refused: its WAL was removed.
     std::function<Result<uint32_t>()> admit_reader;
     std::function<void()> reader_has_closed = [] {};
 };
