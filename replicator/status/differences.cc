@@ -119,4 +119,10 @@ std::string why_node_differs(const Layout& layout, Role role) {
            layout.differs();
 }
 
+std::string describe_changed_file(const Layout& layout, Role role) {
+    if (role == Role::replica || layout.is_group() || !path_exists(layout.changed())) return "";
+    return "the database file was touched, or written past SQLite, so the replicas may differ; "
+           "`tanist verify` compares them, and they sync when you end its programs";
+}
+
 }  // namespace tanist

@@ -28,5 +28,8 @@ void count_verified(Json& status);
 Status keep_differs(const Layout& layout, bool differs);
 // "" if neither this node's database nor a file of its group is known to differ.
 std::string why_node_differs(const Layout& layout, Role role);
+// "" unless a single primary owes a gap for a change of its file. Without proof of a restore, that
+// gap waits for the last close.
+std::string describe_changed_file(const Layout& layout, Role role);
 
 }  // namespace tanist

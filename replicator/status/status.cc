@@ -503,6 +503,8 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (role == Role::primary) json["verifying"] = unfinished_replicas(layout, json);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
+    if (live && control->notice_topic != Topic::restore)
+        add_notice(json, describe_changed_file(layout, role));
     if (live) add_notice(json, describe_removed(layout));
     if (live && role == Role::replica) add_notice(json, describe_long_wal(layout));
     // A silent engine does not know of the commits since it last read the WAL.

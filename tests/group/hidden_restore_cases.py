@@ -249,3 +249,11 @@ def the_status_names_a_restore_that_replicas_follow_only_when_the_wal_ends(lab):
     create(A, 1), shutil.copy(A, 'other'), set_up(lab), insert(db := stock(A).thing, 2), shows(B, 1, 2)
     lab.kill('a'), db.executescript('PRAGMA wal_checkpoint'), copy_over(A), start(lab, 'a')
     assert 'end its programs' in str(lab.tanist('status', A)['notice'])
+
+
+@case
+def the_status_names_a_write_in_place_that_proves_no_restore(lab):
+    create(A, 1), shutil.copy(A, 'other'), run(A, 'UPDATE t SET v = 2'), set_up(lab)
+    lab.program(A, 'INSERT INTO ballast VALUES(1)'), lab.must('verify', A), write_over(A)
+    eventually(lambda: 'the replicas may differ' in lab.must('status', A)['notice'])
+    kill_program(lab), shows(B, 1), eventually(lambda: lab.must('status', A)['notice'] == '')
