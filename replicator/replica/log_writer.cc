@@ -304,7 +304,8 @@ void LogWriter::retain() {
     bytes_since_retention_ = 0;
     Log& log = *shared_.log;
     const bool installs = shared_.installing.load();
-    if (!installs && (log.was_removed() || shared_.control.was_removed()))
+    // An unfinished keep_sync_log() may have removed this log itself.
+    if ((!keep_is_due_ && log.was_removed()) || shared_.control.was_removed())
         shared_.lost_sync.store(true);
     log.mark_last_sync();
     const Lsn in_database{shared_.keep_from_lsn.load()};

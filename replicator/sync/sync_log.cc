@@ -19,15 +19,21 @@ Status SyncLogFiles::drop() const {
 
 Result<bool> SyncLogFiles::is_moving() const { return is_there(moving()); }
 
+// The database cannot return to the old log. So no step may depend on a file or directory that
+// another program has removed. Log::was_removed() and the next start notice lost records.
 Status SyncLogFiles::keep() const {
+    for (const std::string& directory : {log_, base_}) TANIST_TRY(make_directory(directory));
     const std::string plan = base_ + "/install";
-    if (TANIST_TRY(is_there(plan))) {
+    const bool has_plan = TANIST_TRY(is_there(plan));
+    const bool has_next = TANIST_TRY(is_there(path()));
+    if (has_plan || (has_next && !TANIST_TRY(is_moving()))) {
         TANIST_TRY(remove_files_of(log_));
         TANIST_TRY(sync_directory(log_));
+        if (!has_plan) TANIST_TRY(File::open(plan, File::Mode::create));
         TANIST_TRY(rename_path(plan, moving()));
         TANIST_TRY(sync_directory(base_));
     }
-    if (path_exists(path())) {
+    if (has_next) {
         const std::vector<std::string> names = TANIST_TRY(list_directory(path()));
         for (const std::string& name : names) {
             TANIST_TRY(rename_path(path() + "/" + name, log_ + "/" + name));

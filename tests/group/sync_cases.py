@@ -76,6 +76,43 @@ def a_sync_begins_again_if_an_old_replica_is_copied_over_its_new_file(lab):
     disturb_installed_file(lab, lambda backup, path: shutil.copy(with_mark_of_replica(backup), path))
 
 
+def disturb_install(lab, command, after='install', is_first=False):
+    """Runs `command` in the replica's directory, when the sync has made the file `after`."""
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        create_with_backup(0), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
+    if not is_first:
+        start(lab, 'a'), eventually(lambda: 'done at' in open('b.log').read()), lab.stop('a')
+    run(A, 'INSERT INTO t VALUES(3)'), os.symlink('base/' + after, 'stop'), start(lab, 'a')
+    os.waitpid(lab.nodes['b'].pid, os.WUNTRACED), subprocess.run(command, shell=True, cwd=B + '-tanist', check=True)
+    os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
+
+
+def follows_again(lab):
+    shows(B, 1, 2, 3), run(A, 'INSERT INTO t VALUES(4)'), shows(B, 1, 2, 3, 4)
+    eventually(lambda: not lab.problems(B) and any(path.is_file() for path in pathlib.Path(B + '-tanist/log').glob('*')))
+
+
+@case
+def an_install_ends_although_the_log_was_removed(lab):
+    disturb_install(lab, 'rm -r log'), follows_again(lab)
+
+
+@case
+def an_install_ends_although_its_folder_was_removed(lab):
+    disturb_install(lab, 'rm -r base', after='moving'), follows_again(lab)
+
+
+@case
+def an_install_that_has_failed_hides_no_removed_log(lab):
+    disturb_install(lab, 'rm -r log base/pages', is_first=True), follows_again(lab)
+
+
+@case
+def an_install_without_its_plan_mixes_no_logs(lab):
+    disturb_install(lab, 'rm base/install'), follows_again(lab), lab.stop('b'), start(lab, 'b')
+    assert 'set aside' not in open('b.log').read()
+
+
 def kill_at_old_replica(lab, put):
     """The old replica differs in one row, and not in page 1."""
     stop_at_installed_file(lab), lab.kill('b')
