@@ -56,7 +56,14 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages, bool for_install) 
     const FileStat stat = TANIST_TRY(pages_.stat());
     const uint64_t bytes_max = place_of(db_pages + 1);
     if (stat.bytes > bytes_max) TANIST_TRY(pages_.truncate(bytes_max));
+    file_bytes_ = std::min(stat.bytes, bytes_max);
     return ok_status();
+}
+
+// The lost pages would read as zeros. The next sync finds them by their hashes.
+Status Staging::refuse_truncated() const {
+    if (TANIST_TRY(pages_.stat()).bytes >= file_bytes_) return ok_status();
+    return corrupt(pages_path() + " was truncated during its sync");
 }
 
 Result<bool> Staging::is_whole(uint32_t page_bytes) const {
@@ -111,9 +118,11 @@ Status Staging::put(std::span<const uint32_t> pages, ByteView images) {
         while (first + count < pages.size() && pages[first + count] == pages[first] + count) {
             count += 1;
         }
+        TANIST_TRY(refuse_truncated());  // a write would hide that
         TANIST_TRY(
             write_run(pages[first], images.subspan(first * page_bytes_, count * page_bytes_)));
         const uint32_t last = pages[first] + static_cast<uint32_t>(count) - 1;
+        file_bytes_ = std::max(file_bytes_, place_of(last + 1));
         if (last / 8 >= bits_.size()) bits_.resize(size_t{last} / 8 + 1);
         for (uint32_t bit = pages[first] - 1; bit < last; ++bit) {
             if (!has(bit + 1)) staged_ += 1;
@@ -173,7 +182,7 @@ Status Staging::read_pages(uint32_t first, MutableBytes images,
 Status Staging::read(uint32_t first, MutableBytes images) const {
     std::vector<uint32_t> damaged;
     TANIST_TRY(read_pages(first, images, damaged));
-    if (damaged.empty()) return ok_status();
+    if (damaged.empty()) return refuse_truncated();
     return corrupt(pages_path() + ": the seal of page " + std::to_string(damaged.front()) +
                    " does not fit");
 }
@@ -214,13 +223,17 @@ Status Staging::become_database(uint32_t db_pages, const Announce& announce) {
             return copied.error();
         }
     } else {
+        TANIST_TRY(refuse_truncated());
         TANIST_TRY(pages_.truncate(uint64_t{db_pages} * page_bytes_));
+        file_bytes_ = uint64_t{db_pages} * page_bytes_;
         TANIST_TRY(pages_.sync_with_times());
     }
     const std::string ready = copies ? copy_path() : pages_path();
     TANIST_TRY(give_permissions(ready));
     const FileStat file = TANIST_TRY(stat_path(ready));
     SharedLock opened = TANIST_TRY(SharedLock::open(ready));
+    if (!copies && file.id() != TANIST_TRY(pages_.stat()).id())
+        return corrupt(ready + " was replaced during its sync");
     TANIST_TRY(announce(file));
     // The new database must never be read together with the WAL of an older file.
     TANIST_TRY(remove_path(db_path_ + "-wal"));

@@ -66,6 +66,7 @@ class Staging {
     uint64_t place_of(uint32_t pgno) const {
         return uint64_t{pgno - 1} * form_.slot_bytes(page_bytes_);
     }
+    Status refuse_truncated() const;
     Status start_anew();
     Error give_up(Error cause);
     Status save_bits(uint32_t first, uint32_t last);
@@ -81,6 +82,7 @@ class Staging {
     uint32_t page_bytes_ = 0;
     uint32_t db_pages_ = 0;
     uint64_t staged_ = 0;
+    uint64_t file_bytes_ = 0;       // the least size of `pages_`
     uint64_t unwritten_bytes_ = 0;  // put since the last write-back began
     File pages_;
     File have_;

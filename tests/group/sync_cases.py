@@ -113,6 +113,22 @@ def an_install_without_its_plan_mixes_no_logs(lab):
     assert 'set aside' not in open('b.log').read()
 
 
+@case
+def an_install_takes_no_other_file_for_its_staged_pages(lab):
+    disturb_install(lab, '(head -c 4096 base/pages; tail -c +4097 ../../backup) >old; mv old base/pages', is_first=True)
+    follows_again(lab)
+
+
+@case
+def an_install_makes_no_database_of_truncated_pages(lab):
+    disturb_install(lab, 'truncate -s 4096 base/pages', is_first=True), follows_again(lab)
+
+
+@case
+def an_install_updates_no_database_with_truncated_pages(lab):
+    disturb_install(lab, 'truncate -s 4096 base/pages'), follows_again(lab)
+
+
 def kill_at_old_replica(lab, put):
     """The old replica differs in one row, and not in page 1."""
     stop_at_installed_file(lab), lab.kill('b')
