@@ -135,6 +135,7 @@ void CaptureLoop::stop() {
     // The lock keeps the close from writing the former WAL back. The next engine sets it aside.
     if (is_restored && file_lock_.take()) return detach();
     if (keeps_open_.load()) return detach();
+    capturer_->allow_last_try();
     if (auto closed = capturer_->close_cleanly(false); !closed) {
         note(NoteLevel::warning, "clean stop not recorded", {{"reason", closed.error().message}});
         // The last connection to close writes back what it knows of the WAL, which other programs

@@ -564,9 +564,8 @@ void CaptureLoop::leave_moved_file() {
     }
     control_->at_rest.store(1, std::memory_order_seq_cst);
     // A removed WAL ends with our descriptors. A close writes it back only as the last connection,
-    // and reports no failure. If later programs have written another WAL, no retry can succeed.
-    if (would_write_back && !wal_is_ours() && is_missing_or_empty(options_.layout.db + "-wal") &&
-        !capturer_->finish_removed_wal())
+    // and reports no failure.
+    if (would_write_back && !wal_is_ours() && !capturer_->finish_removed_wal())
         return publish_attached();
     note(NoteLevel::warning, "the database file was moved, replaced or deleted",
          {{"database", options_.layout.db}});

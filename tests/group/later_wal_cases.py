@@ -1,6 +1,8 @@
 """The role changes while a program uses another -shm or -wal than the engine."""
+import resource
+
 from groups import *
-from hidden_restore_cases import kill_program, paused, removed_under_the_engine
+from hidden_restore_cases import paused, removed_under_the_engine, write_over
 from limit_cases import application
 from sync_cases import A, B, set_up, start
 
@@ -129,3 +131,44 @@ def an_engine_in_a_thread_keeps_a_removed_wal_until_the_last_close(lab):
         for _ in range(50): db.execute('INSERT INTO ballast VALUES(1)'), time.sleep(0.01)  # the engine looks every 100 ms
         db.close()""", ship='thread')
     start(lab, 'a'), shows(A, 1, 2), become_equal('a', 'b')
+
+
+@contextlib.contextmanager
+def between_failed_write_backs(lab):
+    """The file cannot grow, so each try writes only its first pages."""
+    (db := commit_in_wal(lab)).execute('INSERT INTO ballast VALUES(randomblob(100000))'), insert(db, 2), shows(B, 1, 2, 2)
+    subprocess.run(['cp', A, 'other']), resource.prlimit(pid := lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (50000, -1))
+    os.remove(A + '-wal'), db.close(), eventually(lambda: 'loses its commits' in lab.problems(A))
+    yield
+    resource.prlimit(pid, resource.RLIMIT_FSIZE, (-1, -1))
+
+
+@case
+def a_repeated_write_back_spares_a_restore_in_place(lab):
+    def restore_between_tries():
+        with paused(lab):
+            return 0.1 < time.time() - os.path.getmtime(A) < 0.2 and not write_over(A)
+    with between_failed_write_backs(lab):
+        eventually(restore_between_tries)
+    shows(B, 1), shows(A, 1), eventually(lambda: not lab.problems(A))
+
+
+@case
+def a_repeated_write_back_takes_a_touch_for_no_restore(lab):
+    with between_failed_write_backs(lab):
+        os.utime(A)
+    eventually(lambda: 'moved, replaced' in open('a.log').read()), shows(A, 1, 2, 2), become_equal('a', 'b')
+
+
+@case
+def a_repeated_write_back_has_a_last_try_at_a_stop(lab):
+    with between_failed_write_backs(lab):
+        pass
+    lab.stop('a'), shows(A, 1, 2, 2)
+
+
+@case
+def a_repeated_write_back_that_is_given_up_leaves_a_notice(lab):
+    with between_failed_write_backs(lab):
+        pathlib.Path(A + '-wal').write_bytes(bytes(32))  # as a later program's
+        eventually(lambda: 'integrity_check' in str(lab.must('status', A)['notice']))

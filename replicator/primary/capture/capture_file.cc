@@ -20,6 +20,7 @@ namespace {
 
 constexpr const char* kFileChanged = "another program has written the database file past SQLite";
 constexpr uint64_t kRecalledRecords = 16;
+constexpr Nanos kQuietBeforeRetry = 250ms;
 
 void report_unrecorded(const Status& kept) {
     if (kept) return;
@@ -196,6 +197,36 @@ Result<FileChange> Capturer::State::compare_with_retries(WalExtent& wal) {
     return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
 }
 
+void Capturer::State::record_file_left() {
+    const std::optional<WalExtent> wal = wal_extent();
+    const Result<FileStat> stat = stat_path(handle.path());
+    file_left.reset();
+    if (wal && stat) file_left = {*wal, *stat, options.overwrites->sample()};
+}
+
+// A try during a restore would hide it. So each write of the file delays the next try, whether it
+// came from the last try or from another program.
+bool Capturer::State::awaits_quiet_file() const {
+    if (!file_left || !unwritten_wal) return false;
+    const Result<FileStat> file = stat_path(handle.path());
+    return file && std::chrono::abs(Nanos(file_clock_ns() - file->changed_ns)) < kQuietBeforeRetry;
+}
+
+void Capturer::allow_last_try() { state_->file_left.reset(); }
+
+// After a failed checkpoint, the wal-index does not show the next one. But no program can
+// checkpoint a WAL that only this engine has. Other content alone is no proof: after a failed sync,
+// the kernel may drop the written pages.
+bool Capturer::State::differs_from_file_left(const FileStat& now) {
+    if (!file_left) return false;
+    const bool differs = now.modified_ns != file_left->stat.modified_ns &&
+                         options.overwrites->differs_from(file_left->sample);
+    const bool is_valid =
+        wal_extent() == file_left->wal && inode_at(handle.path() + "-wal") != wal_inode;
+    if (differs || !is_valid) file_left.reset();
+    return differs && is_valid;
+}
+
 // The change since the last call. A write sets the file's time before its bytes arrive, so a
 // changed file is compared again.
 FileChange Capturer::State::compare_file() {
@@ -203,6 +234,7 @@ FileChange Capturer::State::compare_file() {
     if (options.overwrites->take_truncation() || was_cut) return FileChange::restored;
     const Result<FileStat> now = stat_path(handle.path());
     if (now && now->inode != db_inode) return FileChange::unknown;
+    if (now && differs_from_file_left(*now)) return FileChange::restored;
     if (!file_seen || !now || now->id() != file_seen->stat.id()) return FileChange::none;
     const FileStat before = std::exchange(file_seen->stat, *now);
     const bool is_changed = before.bytes != now->bytes || before.modified_ns != now->modified_ns;

@@ -60,16 +60,38 @@ bool Capturer::make_wal_durable() {
     return !state.has_lost_write();
 }
 
+// True if a later program has put frames into another WAL, so that no write-back can succeed.
+bool Capturer::State::has_later_wal(uint32_t frame_count) {
+    if (!is_missing_or_empty(handle.path() + "-wal")) return true;
+    if (frame_count == 0) return false;
+    const Result<bool> is_known = wal_file_is_known();
+    uint8_t last[1];
+    const Result<size_t> has_last =
+        handle.read_wal(wal_frame_offset(frame_count + 1, known.page_bytes) - 1, last);
+    return (is_known && !*is_known) || (has_last && *has_last == 0);
+}
+
+// The problem of a failed write-back ends with this Capturer, but its consequence stays.
+void Capturer::State::report_lost_frames(const std::optional<WalExtent>& wal) {
+    if (!wal || wal->salt != WalSalt{known.wal.salt1, known.wal.salt2} ||
+        wal->backfilled >= known.wal.frame)
+        return;
+    const std::string sentence =
+        "a removed -wal could not be written back, so the database may lack commits or be damaged; "
+        "run PRAGMA integrity_check";
+    note(NoteLevel::error, sentence, {{"database", handle.path()}});
+    control.set_notice(Topic::loss, sentence);
+}
+
 bool Capturer::finish_removed_wal() {
     State& state = *state_;
     const std::optional<WalExtent> wal = state.wal_extent();
+    if (state.has_later_wal(wal ? wal->frames : 0)) {
+        state.report_lost_frames(wal);
+        return true;
+    }
     if (!wal) return false;
-    // A later program has put frames into another WAL, so no write-back can succeed.
-    const Result<bool> is_known = state.wal_file_is_known();
-    uint8_t last[1];
-    const Result<size_t> has_last =
-        state.handle.read_wal(wal_frame_offset(wal->frames + 1, state.known.page_bytes) - 1, last);
-    if (wal->frames != 0 && ((is_known && !*is_known) || (has_last && *has_last == 0))) return true;
+    if (!state.file_left) state.record_file_left();
     const Result<bool> written = state.write_back(wal->frames);
     if (!written || !*written) return false;
     // Another connection may keep the wal-index, which must name no frames that the next WAL lacks.

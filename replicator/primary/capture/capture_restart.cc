@@ -284,11 +284,14 @@ Result<bool> Capturer::State::write_back_all() {
 Result<bool> Capturer::State::write_back(uint32_t target) {
     const uint32_t before = read_checkpoint_info(index).backfilled;
     if (before >= target) return true;
-    if (check_file(true) == FileChange::restored) return false;
+    if (check_file(true) == FileChange::restored || awaits_quiet_file()) return false;
     const EngineWritesBack shown(control);
     const Instant begun = boot_now();
-    Result<SqliteHandle::Checkpointed> done =
-        write_back_pause.run([&] { return checkpoints.checkpoint_passive(); });
+    Result<SqliteHandle::Checkpointed> done = write_back_pause.run([&] {
+        Result<SqliteHandle::Checkpointed> tried = checkpoints.checkpoint_passive();
+        if (file_left) record_file_left();
+        return tried;
+    });
     if (!done && done.error().code != Errc::busy) {
         report_failed_write_back(done.error());
         return std::move(done).error();

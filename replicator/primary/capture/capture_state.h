@@ -176,8 +176,13 @@ struct Capturer::State {
     uint64_t wal_bytes() const;
     bool has_lost_write();
     Status try_write_back();
+    bool has_later_wal(uint32_t frame_count);
+    void report_lost_frames(const std::optional<WalExtent>& wal);
     void report_failed_write_back(Error error);
     void review_failed_write_back();
+    void record_file_left();
+    bool awaits_quiet_file() const;
+    bool differs_from_file_left(const FileStat& now);
     Result<CleanStop> record_stop();
     Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
@@ -239,6 +244,8 @@ struct Capturer::State {
     bool clean_stop_exists = true;  // assumed until removed
     Lsn clean_stop_at = log.end().position.lsn;  // the note names no later record
     std::optional<SeenFile> file_seen;
+    // The file after the last try to write a removed WAL back. No program has that WAL any more.
+    std::optional<SeenFile> file_left;
     std::optional<SampledFile> file_sampled;
     bool sample_needs_gap = false;  // until the next check_file(), which may prove a restore
     std::optional<WalExtent> file_checked_at;  // by the last check_file()

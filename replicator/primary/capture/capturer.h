@@ -90,6 +90,8 @@ class Capturer {
     // Writes a WAL back that has lost its name. False: keep it open and call again, because the
     // file lacks frames, or a writer may add some.
     bool finish_removed_wal();
+    // Call at a stop, after check_file(). The next write-back of a removed WAL does not wait.
+    void allow_last_try();
     // Appends another EPOCH record of this epoch. False: not now, a commit is held back.
     Result<bool> append_epoch_record();
     // Takes back a commit that is in the log and was left invisible. Requires: the caller holds
