@@ -263,6 +263,7 @@ void Node::answer_status_asks() {
         const ArchiveSettings& archive = options_.settings.archive;
         status["lacks_archive"] = !archive.location && archive.command.empty();
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
+        status["stock_connections"] = role_.stock_connections().warning();
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())
@@ -374,6 +375,7 @@ void Node::wait_finished(int wake_fd) {
         report_long_sync(control_, layout_);
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
+        role_.stock_connections().maintain(layout_, control_, role());
         // An engine that stands in may lack the service's settings.
         if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);
     }

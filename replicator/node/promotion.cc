@@ -397,6 +397,8 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     if (elections_.list().binds(elections_.self()) &&
         !elections_.list().may_lead(elections_.self()))
         plan.impossible = kMayNotLead;
+    if (const std::string stock = role_.stock_connections().warning(); !stock.empty())
+        add_warning(plan, stock);
     // The nonce includes the rank of this node's key, so two concurrent forced promotions get
     // different epochs. The order of the list may differ between nodes after `members move`.
     const auto place = std::ranges::count_if(

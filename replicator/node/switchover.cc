@@ -124,6 +124,10 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         warning += "the degrade ends with this node's role; if commits fail on " + target.name +
                    ", run `tanist degrade` there";
     }
+    if (!said.stock_connections.empty()) {
+        if (!warning.empty()) warning += "; also, ";
+        warning += "on " + target.name + ", " + said.stock_connections;
+    }
     if (!warning.empty()) begun.result["warning"] = warning;
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)

@@ -199,6 +199,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.may_be_removed = into.role == "replica" && (at(json, "problems").contains("removed") ||
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
+    into.stock_connections = text(json, "stock_connections");
     into.lacks_archive = flag(json, "lacks_archive");
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.database = text(json, "database");

@@ -55,6 +55,7 @@ struct PolledStatus {
     std::string differs;              // its problem of that kind; "": none
     std::string engine_problem;       // likewise
     std::string unready;              // why a replica might fail to take over just now
+    std::string stock_connections;    // a replica's warning of programs that may stay read-only
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
     uint32_t needed = 0;              // replicas, by the connections of the last primary

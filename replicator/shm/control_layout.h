@@ -258,6 +258,7 @@ enum class Topic : uint32_t {
     checksums = 28,       // only the next role
     commands = 29,        // the admin socket is open
     other_writer = 31,    // only the next role
+    read_only = 32,       // the named processes have closed their databases
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

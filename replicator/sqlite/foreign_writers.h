@@ -5,11 +5,13 @@
 // commits.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
 
 #include "replicator/base/result.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -47,6 +49,17 @@ class UsersOfRemovedWals {
   private:
     std::map<FileId, std::string> by_database_;
 };
+
+struct WalUser {
+    std::string name;  // "process 123 (gitea)"
+    Instant started;   // rounded up to the kernel's tick
+    bool operator==(const WalUser&) const = default;
+};
+// The paths of the databases of interest that have this base name.
+using PathsByName = std::function<std::vector<std::string>(const std::string&)>;
+// The processes that have such a database open for writing, have read it, and lack a descriptor of
+// `control`. With the cost and limits of the searches above.
+Result<std::vector<WalUser>> find_wal_users(const std::string& control, const PathsByName& paths);
 
 // Returns "process 123 (bindfs) writes app.db without ...", with the remedy.
 std::string describe_foreign_writers(const std::string& db, const std::string& writers);

@@ -119,7 +119,54 @@ ForeignWriters scan_processes(const std::vector<std::string>& paths, bool other_
     return found;
 }
 
+// Field 22 of /proc/PID/stat has the ticks of the boot clock. Field 2 may contain any character.
+Instant start_of_process(const std::string& process) {
+    const std::vector<std::string> lines = or_none(read_lines(process + "/stat"));
+    const std::string line = lines.empty() ? "" : lines.back();
+    size_t at = line.rfind(')');
+    for (int field = 2; field < 22 && at != line.npos; ++field) at = line.find(' ', at + 1);
+    if (at == line.npos) return {};
+    return Instant{(std::atoll(&line[at]) + 1) * (Nanos(1s).count() / ::sysconf(_SC_CLK_TCK))};
+}
+
+// A connection opens the WAL at its first read. Names are compared first, as in owner_of_wal().
+Result<bool> is_wal_user(const std::string& process, const std::string& control,
+                         const PathsByName& paths) {
+    const Result<std::vector<std::string>> descriptors = list_directory(process + "/fd");
+    if (!descriptors && may_be_transient(descriptors.error())) return descriptors.error();
+    if (!descriptors) return false;  // the process has ended or cannot be inspected
+    const auto is_file = [&](const std::string& descriptor, const std::string& path) {
+        const std::optional<FileId> id = id_of(path);
+        return id && id == id_of(process + "/fd/" + descriptor);
+    };
+    std::multimap<std::string, std::string> by_target;
+    for (const std::string& descriptor : *descriptors) {
+        std::string target = link_target(process + "/fd/" + descriptor);
+        if (base_name(target) == base_name(control) && is_file(descriptor, control)) return false;
+        by_target.emplace(std::move(target), descriptor);
+    }
+    for (const auto& [target, descriptor] : by_target) {
+        if (!by_target.contains(target + "-wal")) continue;
+        for (const std::string& db : paths(base_name(target))) {
+            if (is_file(descriptor, db) && is_open_for_writing(process, descriptor)) return true;
+        }
+    }
+    return false;
+}
+
 }  // namespace
+
+Result<std::vector<WalUser>> find_wal_users(const std::string& control, const PathsByName& paths) {
+    const std::vector<std::string> processes = process_directories();
+    if (processes.empty()) return Error{Errc::io, "cannot list /proc"};
+    const std::string self = "/proc/" + std::to_string(::getpid());
+    std::vector<WalUser> users;
+    for (const std::string& process : processes) {
+        if (process != self && TANIST_TRY(is_wal_user(process, control, paths)))
+            users.push_back({name_of_process(process), start_of_process(process)});
+    }
+    return users;
+}
 
 ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool other_names) {
     if (scan_processes(dbs, other_names).empty()) return {};

@@ -47,7 +47,7 @@ if(TARGET manual)
            a_failed_call_joins_no_former_wal parses_no_schema
            makes_no_database_behind repaired_although_its_wal a_recovery_hides_no
            writes_no_removed_wal hides_no_copy_from own_checkpoint_hides_no_copy
-           two_threads_load two_threads_that_start
+           two_threads_load two_threads_that_start fence_names_who_must_reopen
            engine_thread_that_finds engine_thread_sets
            a_comparison_ends_as)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)

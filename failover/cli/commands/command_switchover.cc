@@ -19,7 +19,9 @@ Exit run_switchover(const Options& options) {
                                 result.value("position", "") + ", " + to + " is " +
                                 std::to_string(number(result, "behind")) + " commits behind";
     const std::string done = to + " is the primary; " + options.target + " follows it. It took " +
-                             say_seconds(result.value("seconds", 0.0)) + ".";
+                             say_seconds(result.value("seconds", 0.0)) +
+                             ".\nConnections without the extension must be opened anew on " + to +
+                             "; see its status.";
     std::string said = options.dry_run ? planned : done;
     if (result.contains("warning")) said += "\nwarning: " + text(result, "warning");
     return print_done(result, said, options.json);

@@ -311,6 +311,7 @@ Status RoleChange::unfence(const std::string& who, bool force) {
     if (role_.engine()) static_cast<void>(role_.engine()->set_files_writable(true));
     mark_pending_ = false;
     forget_unwritten_fence();
+    role_.stock_connections().mark_has_ended();
     role_.show(Role::primary);
     if (lease_gate(*site_.control, boot_now()) == LeaseGate::open)
         role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), "unfence", 0);
@@ -591,6 +592,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     // If not everything was captured, the engine finds its position by itself, as after a crash.
     if (!is_captured) hold.reset();
     TANIST_TRY(role_.start_engine(is_captured, true));
+    if (is_marked && !stays_marked) role_.stock_connections().mark_has_ended();
     role_.show(role_.file().role);
     return ok_status();
 }

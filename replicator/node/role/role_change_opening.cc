@@ -66,6 +66,7 @@ Status RoleChange::open_gate(std::optional<WriteHold> hold) {
     NodeFile next = role_.file();
     next.mark_pending = false;
     TANIST_TRY(role_.write(next));
+    role_.stock_connections().mark_has_ended();
     role_.show(Role::primary);
     hold.reset();
     keep_primary_endpoint(site_.layout, site_.host.own_endpoint());

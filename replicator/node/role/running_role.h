@@ -16,6 +16,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/election/witness.h"
 #include "replicator/node/role/site.h"
+#include "replicator/node/role/stock_connections.h"
 #include "replicator/primary/barrier_shipper.h"
 #include "replicator/primary/engine.h"
 #include "replicator/process/hook_runner.h"
@@ -83,6 +84,7 @@ class RunningRole {
     std::optional<failover::LogState> log_state() const;
     bool finished(std::string* reason) const;  // see Node
     bool lost_sync() const;                    // see Node
+    StockConnections& stock_connections() { return stock_connections_; }
 
   private:
     bool is_announced_ = true;
@@ -99,6 +101,7 @@ class RunningRole {
 
     const Site& site_;
     HookRunner& hooks_;
+    StockConnections stock_connections_;
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<int64_t> candidate_from_ns_{0};
