@@ -67,6 +67,13 @@ void let_program_build_index(const std::string& db, const SharedLock& file) {
     }
 }
 
+Status refuse_removed_wal(const std::string& db, const File& wal) {
+    const Result<FileStat> named = stat_path(db + "-wal");
+    if (!named && named.error().code != Errc::not_found) return named.error();
+    if (named && named->id() == TANIST_TRY(wal.stat()).id()) return ok_status();
+    return removed_under_program("-wal");
+}
+
 }  // namespace
 
 // The file at the path may have been replaced. The Capturer compares it with the note of the clean
@@ -440,7 +447,7 @@ Result<uint32_t> CaptureLoop::admit_reader() {
         return Error{Errc::busy, problem_.empty() ? why : problem_};
     }
     // The reader would open or create another WAL, and read it by the wal-index of ours.
-    if (capturer_ && !wal_is_ours()) return removed_under_program("-wal");
+    if (capturer_) TANIST_TRY(refuse_removed_wal(options_.layout.db, wal_));
     if (file_use_.readers.fetch_add(1) == 0) read_since_ = boot_now();
     return file_use_.replaced.load();
 }
@@ -501,10 +508,7 @@ Status CaptureLoop::check_wal_is_shared() {
         return Error{Errc::busy, "a sync or a comparison still reads the former files; try again"};
     if (!capturer_) return ok_status();
     if (capturer_->has_former_index()) return removed_under_program("-shm");
-    const Result<FileStat> named = stat_path(options_.layout.db + "-wal");
-    if (!named && named.error().code != Errc::not_found) return named.error();
-    if (named && named->id() == TANIST_TRY(wal_.stat()).id()) return ok_status();
-    return removed_under_program("-wal");
+    return refuse_removed_wal(options_.layout.db, wal_);
 }
 
 Status CaptureLoop::refuse_former_wal() {

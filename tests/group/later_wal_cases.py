@@ -2,7 +2,7 @@
 import resource
 
 from groups import *
-from hidden_restore_cases import paused, removed_under_the_engine, write_over
+from hidden_restore_cases import kill_program, paused, removed_under_the_engine, write_over
 from limit_cases import application
 from sync_cases import A, B, set_up, start
 
