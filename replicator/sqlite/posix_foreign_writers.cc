@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -16,7 +17,12 @@ namespace {
 // A stock connection opens the WAL shortly before it maps the wal-index.
 constexpr Nanos kOpeningTakes = 100ms;
 
+// The file may be on another program's dead file server, so this asks only the kernel's cache.
 std::optional<FileId> id_of(const std::string& path) {
+    struct statx cached {};
+    if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &cached) == 0)
+        return FileId{makedev(cached.stx_dev_major, cached.stx_dev_minor), cached.stx_ino};
+    // A sandbox may deny statx.
     const Result<FileStat> found = stat_path(path);
     return found ? std::optional(found->id()) : std::nullopt;
 }

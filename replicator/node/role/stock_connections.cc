@@ -10,11 +10,12 @@ namespace tanist {
 namespace {
 
 constexpr size_t kNamedProcessesMax = 2;  // all notices share 255 bytes
+constexpr Nanos kOperatorRestartsWithin = 10min;
 
 // A search reads every descriptor of the machine, and an idle daemon may take only 0.1 % of a core.
-Nanos pause_after_search(Nanos took, bool is_asked) {
-    return is_asked ? std::clamp<Nanos>(100 * took, 2s, 10s)
-                    : std::clamp<Nanos>(5000 * took, 20s, 5min);
+Nanos pause_after_search(Nanos took, bool is_urgent) {
+    return is_urgent ? std::clamp<Nanos>(100 * took, 2s, 10s)
+                     : std::clamp<Nanos>(5000 * took, 20s, 5min);
 }
 
 Result<std::vector<WalUser>> find_stock_users(const Layout& layout) {
@@ -49,8 +50,9 @@ std::string describe_stock_users(const std::vector<WalUser>& users, size_t named
 void StockConnections::maintain(const Layout& layout, Control& control, Role role) {
     const bool leads = role == Role::primary;
     const bool watches = leads ? !found_.empty() : role != Role::witness;
+    const bool is_urgent = leads ? boot_now() < urgent_until_ : is_asked_.load();
     const bool is_due =
-        boot_now() - searched_ >= search_took_ + pause_after_search(search_took_, is_asked_);
+        boot_now() - searched_ >= search_took_ + pause_after_search(search_took_, is_urgent);
     if ((leads && mark_ended_ns_.load() != 0) || (watches && is_due)) search(layout, role);
     control.set_notice(Topic::read_only, leads ? warning() : "");
 }
@@ -71,6 +73,7 @@ void StockConnections::search(const Layout& layout, Role role) {
             note(NoteLevel::warning, describe_stock_users(*users, users->size()),
                  {{"database", layout.named()}});
         }
+        if (ended_ns != 0) urgent_until_ = searched_ + kOperatorRestartsWithin;
         mark_ended_ns_.compare_exchange_strong(ended_ns, 0);
     }
     const std::lock_guard lock(mutex_);

@@ -25,7 +25,7 @@ class StockConnections {
 
     // -- any thread
     void mark_has_ended() { mark_ended_ns_.store(boot_now().ns); }
-    // As of the last search; "": it found no process. The next search comes sooner after a call.
+    // As of the last search; "": it found no process. A replica searches sooner after a call.
     std::string warning();
 
   private:
@@ -34,6 +34,7 @@ class StockConnections {
     std::atomic<int64_t> mark_ended_ns_{0};  // 0: a search has followed
     std::atomic<bool> is_asked_{false};      // since the last search
     Instant searched_;
+    Instant urgent_until_;  // a process that has reconnected may stay named for months
     Nanos search_took_{0};
     std::mutex mutex_;  // guards found_; only maintain() changes it
     std::vector<WalUser> found_;
