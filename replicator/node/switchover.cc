@@ -4,6 +4,7 @@
 #include "replicator/node/handover.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/status/differences.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -117,6 +118,11 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     if (const auto [why, wait] = why_not_yet(said, begun.before, list); !why.empty()) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
+    }
+    if (is_untold(verified_json(site_.layout), target.endpoint)) {
+        return refused(target.name +
+                       " differs from this node, and either may be damaged; first: tanist verify " +
+                       site_.layout.argument());
     }
     std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);
     if (waived_rule(site_.control, boot_now())) {

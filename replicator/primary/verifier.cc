@@ -89,7 +89,7 @@ Result<std::string> Verifier::carry_out(const Order& order) {
     if (!order.resync.empty()) TANIST_TRY(resync(order.resync));
     const Instant began = boot_now();
     const Outcome whole = TANIST_TRY(compare_whole());
-    send_verdicts(whole);
+    conclude(whole);
     return report_of(whole, boot_now() - began);
 }
 
@@ -175,10 +175,13 @@ Result<Verifier::Outcome> Verifier::compare_whole() {
     if (copies.empty()) {
         return Error{Errc::not_found, layout_.db + " has no replicas to compare with"};
     }
-    Outcome whole = TANIST_TRY(compare_pages(std::move(copies), 1, Extent::whole));
+    return compare_pages(std::move(copies), 1, Extent::whole);
+}
+
+void Verifier::conclude(const Outcome& whole) {
+    if (!whole.is_untold) send_verdicts(whole);
     keep_result(whole);
     finish_pass(whole);
-    return whole;
 }
 
 void Verifier::send_verdicts(const Outcome& outcome) const {
@@ -361,6 +364,9 @@ void Verifier::keep_result(const Outcome& outcome) const {
         total += pages;
         kept["replicas"].push_back(
             {{"endpoint", copy.endpoint}, {"compared", compared}, {"differing_pages", pages}});
+        if (copy.differing.empty() ? pages != 0 && is_untold(before, copy.endpoint)
+                                   : outcome.is_untold)
+            kept["replicas"].back()["untold"] = true;
         if (copy.differing.empty()) continue;
         note(NoteLevel::error, "a replica's database differs",
              {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});

@@ -99,6 +99,7 @@ class Verifier {
         std::vector<Copy> copies;
         Position at;
         uint32_t next_page = 0;  // zero: the comparison has reached the end
+        bool is_untold = false;  // the replicas get no verdict
     };
 
     Status begin();
@@ -108,6 +109,7 @@ class Verifier {
     std::vector<Copy> replicas() const;
     std::vector<Copy> wait_for_replicas(Lsn since);
     Result<Outcome> compare_whole();
+    void conclude(const Outcome& whole);
     void send_verdicts(const Outcome& outcome) const;
     Result<Outcome> compare_pages(std::vector<Copy> copies, uint32_t first, Extent extent);
     Result<Outcome> compare_since(Lsn since, std::vector<Copy> copies, uint32_t first,

@@ -88,13 +88,14 @@ Status Verifier::confirm_difference(const std::vector<Copy>& suspects) {
         schedule_->postpone(copy.endpoint, "it may differ, and no whole comparison has ended yet",
                             boot_now());
     keep_schedule();
-    const Outcome whole = TANIST_TRY(compare_whole());
+    Outcome whole = TANIST_TRY(compare_whole());
     // A replica that is told of a difference leaves its load balancer, and refuses a promotion. If
     // no replica equals this database, this one may be the damaged side.
     const auto is_equal = [](const Copy& copy) {
         return copy.why_not.empty() && copy.differing.empty();
     };
-    if (std::ranges::any_of(whole.copies, is_equal)) send_verdicts(whole);
+    whole.is_untold = std::ranges::none_of(whole.copies, is_equal);
+    conclude(whole);
     return ok_status();
 }
 

@@ -66,6 +66,13 @@ uint64_t differing_pages_of(const Json& verified, const std::string& endpoint) {
     return 0;
 }
 
+bool is_untold(const Json& verified, const std::string& endpoint) {
+    for (const Json& found : at(verified, "replicas")) {
+        if (text(found, "endpoint") == endpoint) return flag(found, "untold");
+    }
+    return false;
+}
+
 std::string why_unequal(const Json& status) {
     for (const Json& replica : at(status, "replicas")) {
         const std::string endpoint = text(replica, "endpoint");

@@ -62,6 +62,17 @@ def a_daily_pass_blames_no_replica_if_the_primary_may_be_damaged(lab):
 
 
 @case
+def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab):
+    with map_for_unseen_writes(lab, 409700) as mapped:
+        set_up(lab)
+        mapped[409700] ^= 1
+    restart_a_day_later(lab), ends_with(lab, differing_pages=1)
+    assert 'either may be damaged' in str(lab.tanist('switchover', A, '--to', 'b'))
+    lab.tanist('verify', A), eventually(lambda: os.path.exists(B + '-tanist/differs')), os.remove(B + '-tanist/differs')
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
+
+
+@case
 def a_daily_pass_ends_a_difference_that_a_former_primary_has_found(lab):
     create(A), set_up(lab), pathlib.Path(B + '-tanist/differs').touch(), restart_a_day_later(lab)
     eventually(lambda: not os.path.exists(B + '-tanist/differs'))
