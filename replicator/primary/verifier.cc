@@ -209,7 +209,7 @@ Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> c
     PageAccess access(api_, layout_.db, capture_.file_use());
     auto source = TANIST_TRY(access.open());
     auto db_pages = TANIST_TRY(source->db_pages());
-    Work work{std::move(copies), access, log_.reader(), PageChanges(since, db_pages), {}};
+    Work work{extent, std::move(copies), access, log_.reader(), PageChanges(since, db_pages), {}};
     TANIST_TRY(take_log(work));
     // A late replica makes these preparations long. They shall not take most of the time.
     const Instant began = boot_now();
@@ -256,7 +256,7 @@ Result<std::vector<Verifier::Copy*>> Verifier::compare_once(Work& work, uint32_t
     SyncPageSource* source = TANIST_TRY(work.access.open());
     auto hashes = TANIST_TRY(source->hashes(first, count));
     const std::vector<Compared> answers =
-        ask({++asks_, first, count, std::move(hashes)}, asked, work.access);
+        ask({++asks_, first, count, std::move(hashes)}, asked, work);
     TANIST_TRY(may_go_on(work));
     const bool differ = std::any_of(answers.begin(), answers.end(),
                                     [](const Compared& answer) { return !answer.pages.empty(); });
@@ -286,7 +286,7 @@ Result<std::vector<Verifier::Copy*>> Verifier::compare_once(Work& work, uint32_t
 }
 
 std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vector<Copy*>& asked,
-                                              const PageAccess& access) {
+                                              Work& work) {
     {
         const std::lock_guard lock(awaiting_);
         open_ask_ = {ask.ask, ask.first, ask.count, {}};
@@ -296,7 +296,7 @@ std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vec
     for (const Copy* copy : asked) send_(copy->endpoint, ask);
     std::vector<Compared> answers;
     const Instant began = boot_now();
-    while (answers.size() < asked.size() && !answers_.closed() && !access.is_stale()) {
+    while (answers.size() < asked.size() && !answers_.closed() && !work.access.is_stale()) {
         for (Compared& answer : answers_.wait(kStateWait)) {
             if (answer.ask == ask.ask) answers.push_back(std::move(answer));
         }
@@ -306,6 +306,8 @@ std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vec
                    std::none_of(answers.begin(), answers.end(), is_its);
         });
         if (!awaited) break;
+        // A slow replica must not keep an unused database open. A restore meanwhile logs a GAP.
+        if (work.extent == Extent::part && boot_now() - began >= kStateWait) work.access.close();
     }
     const std::lock_guard lock(awaiting_);
     open_ask_.awaited.clear();

@@ -86,15 +86,16 @@ class Verifier {
         Lsn at;
         std::vector<uint32_t> pages;
     };
+    enum class Extent { whole, part };
     // One comparison.
     struct Work {
+        Extent extent;
         std::vector<Copy> copies;
         PageAccess& access;
         std::unique_ptr<LogReader> log;
         PageChanges changes;
         Position end;  // up to which `changes` knows the log
     };
-    enum class Extent { whole, part };
     struct Outcome {
         std::vector<Copy> copies;
         Position at;
@@ -117,8 +118,7 @@ class Verifier {
     Status compare_range(Work& work, uint32_t first, uint32_t count);
     Result<std::vector<Copy*>> compare_once(Work& work, uint32_t first, uint32_t count,
                                             const std::vector<Copy*>& asked);
-    std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked,
-                              const PageAccess& access);
+    std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked, Work& work);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
     Status may_go_on(Work& work) const;

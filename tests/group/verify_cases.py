@@ -110,6 +110,16 @@ def a_daily_pass_that_fails_says_why_until_a_comparison_succeeds(lab):
 
 
 @case
+def a_daily_pass_keeps_no_wal_while_it_waits_for_a_replica(lab):
+    create(A), set_up(lab)
+    with lab.hanging_thread('b', 'apply'):
+        restart_a_day_later(lab), eventually(lambda: next_pages(lab) == [1])
+        insert(db := lab.connect(A), 1), db.close(), eventually(lambda: not os.path.exists(A + '-wal'))
+        assert lab.must('status', A)['verifying'][0]['failure'] == ''
+    ends_with(lab, uncompared=0, differing_pages=0)
+
+
+@case
 def a_daily_pass_leaves_the_status_when_it_is_turned_off(lab):
     create(A), set_up(lab), lab.stop('b'), restart_a_day_later(lab), eventually(lambda: next_pages(lab) == [1])
     restart_a_day_later(lab, '--verify-every', 'off'), eventually(lambda: next_pages(lab) == [])
