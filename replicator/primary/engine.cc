@@ -388,11 +388,11 @@ bool Engine::State::idle_long_enough() {
     Nanos quiet = now - Instant{capture->view().last_commit_ns.load()};
     bool idle = quiet > options.settings.engine_idle_exit && ship->all_shipped() &&
                 (!archive || archive->at_rest()) && (!archiver || archiver->at_rest()) &&
-                !verifier->at_work() &&
+                !verifier->has_order() &&
                 (!packer || control->group.pending <= control->group.problems) &&
                 control.nobody_present();
     if (!idle) idle_since = now;
-    return now - idle_since >= options.settings.engine_idle_exit;
+    return now - idle_since >= options.settings.engine_idle_exit && !verifier->is_in_pass();
 }
 
 // On the ship thread.

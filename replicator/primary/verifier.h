@@ -61,8 +61,9 @@ class Verifier {
     void start(Packer* packer);
     // Cancels the present work, and answers waiting orders with an error. Idempotent.
     void stop();
-    void order(Order order);                                                  // any thread
-    bool at_work() const { return has_order_.load() || is_in_pass_.load(); }  // any thread
+    void order(Order order);                                // any thread
+    bool has_order() const { return has_order_.load(); }    // any thread
+    bool is_in_pass() const { return is_in_pass_.load(); }  // any thread
     // A replica's answer. Ship thread.
     void take(const std::string& endpoint, Lsn at, const SyncPages& differing);
     // The state of a member has changed. Ship thread.

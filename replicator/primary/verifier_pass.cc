@@ -31,6 +31,9 @@ Nanos Verifier::step_of_pass() {
         members.push_back(copy.endpoint);
         if (copy.streams) available.push_back(copy.endpoint);
     }
+    // An idle engine may end between two passes, even if the next one is due.
+    if (!schedule_->next_part(available, boot_now()) && is_in_pass_.exchange(false))
+        return kLookForReplicas;
     if (!members.empty() && schedule_->until_pass(file_clock_ns()) == Nanos(0)) {
         schedule_->begin_pass(members, file_clock_ns());
         keep_schedule();
@@ -39,7 +42,6 @@ Nanos Verifier::step_of_pass() {
     const Instant began = boot_now();
     const auto part = schedule_->next_part(available, began);
     if (!part) {
-        is_in_pass_.store(false);
         if (members.empty() || schedule_->awaits_any()) return kLookForReplicas;
         return std::min(schedule_->until_pass(file_clock_ns()), kLookAtClock);
     }
@@ -51,7 +53,6 @@ Nanos Verifier::step_of_pass() {
         for (const std::string& endpoint : part->replicas) postpone(endpoint, done.error().message);
     }
     keep_schedule();
-    is_in_pass_.store(schedule_->next_part(available, boot_now()).has_value());
     return schedule_->pause_after(boot_now() - began);
 }
 

@@ -120,6 +120,14 @@ def a_daily_pass_keeps_no_wal_while_it_waits_for_a_replica(lab):
 
 
 @case
+def frequent_passes_keep_no_idle_engine_alive(lab):
+    create(A), set_up(lab), lab.stop('a')
+    pathlib.Path(A + '-tanist/tanist.toml').write_text('verify_every = "1s"\nengine_idle_exit = "3s"\n')
+    relay(lab, 'b', delay=0.1), insert(db := lab.waiting(A), 1), db.close(), ends_with(lab, differing_pages=0)
+    eventually(lambda: not lab.must('status', A)['engine']['alive'])
+
+
+@case
 def a_daily_pass_leaves_the_status_when_it_is_turned_off(lab):
     create(A), set_up(lab), lab.stop('b'), restart_a_day_later(lab), eventually(lambda: next_pages(lab) == [1])
     restart_a_day_later(lab, '--verify-every', 'off'), eventually(lambda: next_pages(lab) == [])
