@@ -4,6 +4,7 @@ import shutil
 
 from bad_block_cases import spoil, with_bad_blocks
 from groups import *
+from hidden_restore_cases import paused
 from network_cases import relay
 from sync_cases import A, B, create_with_backup, set_up, start
 
@@ -27,6 +28,16 @@ def a_comparison_ends_as_soon_as_a_backup_is_moved_over_the_database(lab):
 @case
 def a_comparison_ends_as_soon_as_a_backup_is_copied_over_the_database(lab):
     restore_during_comparison(lab, shutil.copy)
+
+
+@case
+def checkpoints_go_on_after_a_restore_of_another_page_size_beside_a_comparison(lab):
+    create('backup', 1, page=8192, megabytes=1), create(A, megabytes=1), set_up(lab), eventually(lambda: not os.path.exists(A + '-wal'))
+    with lab.hanging_thread('b', 'apply'):
+        beside(lab.tanist, 'verify', A), eventually(lambda: os.path.exists(A + '-wal')), insert(db := lab.connect(A), 0), db.close()
+        with paused(lab):
+            shutil.copy('backup', A), insert(db := stock(A).thing, 2)
+    shows(B, 1, 2), db.close(), eventually(lambda: not os.path.exists(A + '-wal') and not lab.problems(A))
 
 
 def set_up_three(lab):
