@@ -66,7 +66,7 @@ void Verifier::order(Order order) {
 void Verifier::take(const std::string& endpoint, Lsn at, const SyncPages& differing) {
     const std::lock_guard lock(awaiting_);
     if (!open_ask_.takes(endpoint, differing)) return;
-    answers_.put({endpoint, differing.ask, at, differing.pages});
+    answers_.put({endpoint, at, differing.pages});
 }
 
 void Verifier::run() {
@@ -296,21 +296,20 @@ std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vec
     for (const Copy* copy : asked) send_(copy->endpoint, ask);
     std::vector<Compared> answers;
     const Instant began = boot_now();
-    while (answers.size() < asked.size() && !answers_.closed() && !work.access.is_stale()) {
-        for (Compared& answer : answers_.wait(kStateWait)) {
-            if (answer.ask == ask.ask) answers.push_back(std::move(answer));
-        }
-        const bool awaited = std::any_of(asked.begin(), asked.end(), [&](const Copy* copy) {
-            const auto is_its = [&](const Compared& one) { return one.endpoint == copy->endpoint; };
-            return may_answer(copy->endpoint, boot_now() - began) &&
-                   std::none_of(answers.begin(), answers.end(), is_its);
+    const auto is_awaited = [&] {
+        const std::lock_guard lock(awaiting_);
+        return std::ranges::any_of(open_ask_.awaited, [&](const std::string& endpoint) {
+            return may_answer(endpoint, boot_now() - began);
         });
-        if (!awaited) break;
+    };
+    while (is_awaited() && !answers_.closed() && !work.access.is_stale()) {
+        std::ranges::move(answers_.wait(kStateWait), std::back_inserter(answers));
         // A slow replica must not keep an unused database open. A restore meanwhile logs a GAP.
         if (work.extent == Extent::part && boot_now() - began >= kStateWait) work.access.close();
     }
     const std::lock_guard lock(awaiting_);
     open_ask_.awaited.clear();
+    std::ranges::move(answers_.take(), std::back_inserter(answers));
     return answers;
 }
 

@@ -83,7 +83,6 @@ class Verifier {
     };
     struct Compared {
         std::string endpoint;
-        uint32_t ask = 0;
         Lsn at;
         std::vector<uint32_t> pages;
     };
