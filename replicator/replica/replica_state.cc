@@ -86,6 +86,11 @@ Status ReplicaShared::keep_sync_log() {
     durable_lsn.store(std::min(durable_lsn.load(), durable));
     TANIST_TRY(sync_files().keep());
     sync_log->moved_to(layout.log());
+    // Records in unlinked files must count for no acknowledgement and no election.
+    if (sync_log->was_removed()) {
+        lost_sync.store(true);
+        return Error{Errc::not_found, layout.log() + " was removed, so this replica starts again"};
+    }
     {
         const std::lock_guard lock(exchanging_);
         log.swap(sync_log);
