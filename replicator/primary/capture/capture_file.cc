@@ -223,6 +223,8 @@ bool Capturer::State::differs_from_file_left(const FileStat& now) {
                          options.overwrites->differs_from(file_left->sample);
     const bool is_valid =
         wal_extent() == file_left->wal && inode_at(handle.path() + "-wal") != wal_inode;
+    // The change may also be the checkpoint of a later program that has its own wal-index.
+    if (differs && is_valid) report_lost_frames(file_left->wal);
     if (differs || !is_valid) file_left.reset();
     return differs && is_valid;
 }
