@@ -4,7 +4,7 @@ import shutil
 
 from bad_block_cases import spoil, with_bad_blocks
 from groups import *
-from hidden_restore_cases import paused
+from hidden_restore_cases import kill_program, paused
 from network_cases import relay
 from sync_cases import A, B, create_with_backup, set_up, start
 
@@ -134,7 +134,8 @@ def a_daily_pass_keeps_no_wal_while_it_waits_for_a_replica(lab):
 def frequent_passes_keep_no_idle_engine_alive(lab):
     create(A), set_up(lab), lab.stop('a')
     pathlib.Path(A + '-tanist/tanist.toml').write_text('verify_every = "1s"\nengine_idle_exit = "3s"\n')
-    relay(lab, 'b', delay=0.1), insert(db := lab.waiting(A), 1), db.close(), ends_with(lab, differing_pages=0)
+    os.environ['TANIST_DAEMON'] = lab.build + '/tanistd'
+    relay(lab, 'b', delay=0.4), lab.program(A, 'INSERT INTO t VALUES(1)'), ends_with(lab, differing_pages=0), kill_program(lab)
     eventually(lambda: not lab.must('status', A)['engine']['alive'])
 
 
