@@ -290,7 +290,8 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     Result<SqliteHandle::Checkpointed> done = write_back_pause.run([&] {
         Result<SqliteHandle::Checkpointed> tried = checkpoints.checkpoint_passive();
         // A restored file may have another page size. A connection learns that only by a read.
-        if (!tried && tried.error().code == Errc::corrupt && checkpoints.touch())
+        if (!tried && tried.error().code == Errc::corrupt && checkpoints.touch() &&
+            check_file(true) != FileChange::restored)
             tried = checkpoints.checkpoint_passive();
         if (file_left) record_file_left();
         return tried;
