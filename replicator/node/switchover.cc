@@ -121,8 +121,9 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     }
     if (is_untold(verified_json(site_.layout), target.endpoint)) {
         return refused(target.name +
-                       " differs from this node, and either may be damaged; first: tanist verify " +
-                       site_.layout.argument());
+                       " differs from this node, and either may be damaged; run tanist resync, or "
+                       "if this node is the damaged side, remove " +
+                       site_.layout.verified());
     }
     std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);
     if (waived_rule(site_.control, boot_now())) {

@@ -365,8 +365,9 @@ void Verifier::keep_result(const Outcome& outcome) const {
         total += pages;
         kept["replicas"].push_back(
             {{"endpoint", copy.endpoint}, {"compared", compared}, {"differing_pages", pages}});
+        // A replica that has left during the comparison may have missed its verdict.
         if (copy.differing.empty() ? pages != 0 && is_untold(before, copy.endpoint)
-                                   : outcome.is_untold)
+                                   : outcome.is_untold || !compared)
             kept["replicas"].back()["untold"] = true;
         if (copy.differing.empty()) continue;
         note(NoteLevel::error, "a replica's database differs",

@@ -20,7 +20,7 @@ Json unfinished_replicas(const Layout& layout, const Json& status);
 Json verified_json(const Layout& layout);
 // The pages in which one replica differed then.
 uint64_t differing_pages_of(const Json& verified, const std::string& endpoint);
-// True if that replica differed, and got no verdict because either side may be damaged.
+// True if that replica differed, and may not know of it.
 bool is_untold(const Json& verified, const std::string& endpoint);
 // "" if no replica in a primary's status is known to differ.
 std::string why_unequal(const Json& status);

@@ -79,8 +79,7 @@ def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab
         mapped[409700] ^= 1
     restart_a_day_later(lab), ends_with(lab, differing_pages=1)
     assert 'either may be damaged' in str(lab.tanist('switchover', A, '--to', 'b'))
-    lab.tanist('verify', A), eventually(lambda: os.path.exists(B + '-tanist/differs')), os.remove(B + '-tanist/differs')
-    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
+    os.remove(A + '-tanist/verified'), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
 
 
 @case
