@@ -97,9 +97,17 @@ void Verifier::heard(const std::string& endpoint, PeerState state) {
     const std::lock_guard lock(awaiting_);
     if (endpoint == repaired_) states_.put(state);
     // The ask was lost with its session. A sync may change the pages that are compared already.
-    if (state == PeerState::syncing) open_ask_.awaited.erase(endpoint);
+    if (state == PeerState::syncing) {
+        open_ask_.awaited.erase(endpoint);
+        synced_.insert(endpoint);
+    }
     if (state == PeerState::streaming && open_ask_.awaited.contains(endpoint))
         send_(endpoint, sent_ask_);
+}
+
+std::set<std::string> Verifier::take_synced() {
+    const std::lock_guard lock(awaiting_);
+    return std::exchange(synced_, {});
 }
 
 // A sync that is broken off does not begin again by itself, because the replica follows as before.
@@ -206,6 +214,7 @@ Result<Verifier::Outcome> Verifier::compare_pages(std::vector<Copy> copies, uint
 Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> copies,
                                                   uint32_t first, Extent extent) {
     const Instant called = boot_now();
+    take_synced();
     PageAccess access(api_, layout_.db, capture_.file_use());
     auto source = TANIST_TRY(access.open());
     auto db_pages = TANIST_TRY(source->db_pages());
@@ -226,7 +235,12 @@ Result<Verifier::Outcome> Verifier::compare_since(Lsn since, std::vector<Copy> c
         next += together;
     } while (next <= last && (extent == Extent::whole || !part_is_over()));
     TANIST_TRY(take_visible(work));
+    const std::set<std::string> synced = take_synced();
     for (Copy& copy : work.copies) {
+        if (synced.contains(copy.endpoint)) {
+            copy.why_not = "it began a sync during the comparison";
+            copy.differing.clear();
+        }
         std::erase_if(copy.differing, [&](const auto& page) {
             return work.changes.last_change(page.first) > page.second;
         });

@@ -24,6 +24,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -121,6 +122,7 @@ class Verifier {
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked, Work& work);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
+    std::set<std::string> take_synced();
     Status may_go_on(Work& work) const;
     Status take_log(Work& work);
     Status take_visible(Work& work);
@@ -150,8 +152,9 @@ class Verifier {
     Packer* packer_ = nullptr;
     Mailbox<Order> orders_;
     Mailbox<Compared> answers_;
-    Mailbox<PeerState> states_;  // of the member that is being repaired
-    std::mutex awaiting_;        // guards the next three
+    Mailbox<PeerState> states_;     // of the member that is being repaired
+    std::mutex awaiting_;           // guards the next four
+    std::set<std::string> synced_;  // since this comparison began
     std::string repaired_;
     OpenAsk open_ask_;
     SyncAsk sent_ask_;  // its message, for a replica that comes back
