@@ -118,6 +118,7 @@ Verifier::Outcome Verifier::with_earlier_finishers(Outcome part, const Json& bef
 void Verifier::postpone(const std::string& endpoint, const std::string& reason) {
     if (orders_.closed() || !schedule_->awaits(endpoint)) return;
     schedule_->postpone(endpoint, reason, boot_now());
+    is_in_pass_.store(false);  // an idle engine does not stay for a retry
     note(NoteLevel::warning, "a replica was not compared with this database",
          {{"database", layout_.db}, {"replica", endpoint}, {"reason", reason}});
 }
