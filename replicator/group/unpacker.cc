@@ -146,7 +146,9 @@ Status Unpacker::compare_step() {
         compared_.pages = pages.back();
         if (is_equal && *is_equal) return ok_status();
         const Errc code = is_equal ? Errc::corrupt : is_equal.error().code;
-        const bool proves_nothing = pack_failed || code == Errc::busy || code == Errc::not_found ||
+        // A view is refused while a reader is in the middle of its open.
+        const bool proves_nothing = pack_failed || code == Errc::busy || code == Errc::refused ||
+                                    code == Errc::not_found ||
                                     (!is_equal && lacks_descriptors(is_equal.error()));
         if (!proves_nothing && differing_.insert(name).second)
             note(NoteLevel::error, "a database differs from the pack", {{"name", name}});

@@ -1,4 +1,5 @@
 """Ordinary life goes on while the primary compares its replicas."""
+import fcntl
 import mmap
 import shutil
 
@@ -173,3 +174,14 @@ def verify_every_reports_a_changed_file_of_the_primary_and_does_not_replicate_it
 def verify_every_reports_a_damaged_header_on_the_primary(lab):
     with change_unseen(lab, 0):
         eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+
+
+@case
+@with_bad_blocks
+def a_reader_in_the_middle_of_its_open_makes_no_file_of_a_replica_differ(lab):
+    create(A), create('a/y.db', megabytes=1), lab.cluster(), become_equal('a', 'b'), spoil('b/y.db', 409600)
+    eventually(lambda: not any(path.endswith('x.db') for path in lab.open_files('b')))
+    with open(B, 'rb') as file:
+        fcntl.lockf(file, fcntl.LOCK_SH, 510, 0x40000002)  # SQLite's SHARED lock, before the wal-index
+        lab.must('verify', 'a'), eventually(lambda: 'differs from the pack name=y.db' in open('b.log').read())
+    assert 'differs from the pack name=x.db' not in open('b.log').read()
