@@ -52,13 +52,13 @@ pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET libzmq)
 pkg_check_modules(CPPZMQ REQUIRED IMPORTED_TARGET cppzmq)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(PUGIXML REQUIRED IMPORTED_TARGET pugixml)
 # Only its header: replicator/store/http_client.h says why the library is loaded later.
 pkg_check_modules(CURL REQUIRED libcurl>=7.87)
 # Header-only: the shared libtomlplusplus would otherwise be loaded into every application.
 find_path(TOMLPP_INCLUDE toml++/toml.h REQUIRED)
+find_path(XXHASH_INCLUDE xxhash.h REQUIRED)
 find_path(CLI11_INCLUDE CLI/CLI.hpp REQUIRED)
 find_path(JSON_INCLUDE nlohmann/json.hpp REQUIRED)
 if(TANIST_TESTS)
@@ -72,7 +72,7 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(-Wl,--gc-sections -Wl,--as-needed)
 include_directories(${CMAKE_SOURCE_DIR})
-include_directories(SYSTEM ${JSON_INCLUDE} ${CLI11_INCLUDE} ${CURL_INCLUDE_DIRS})
+include_directories(SYSTEM ${JSON_INCLUDE} ${CLI11_INCLUDE} ${XXHASH_INCLUDE} ${CURL_INCLUDE_DIRS})
 
 # tanist_layer(<name> FOLDERS ... USES ...) makes one library of several folders, so that their
 # templates are compiled once. Each folder has the alias tanist_<last name of the folder>.
@@ -112,7 +112,7 @@ tanist_layer(layer_settings
   USES layer_system)
 tanist_layer(layer_system
   FOLDERS replicator/base replicator/os replicator/sqlite replicator/shm
-  USES PkgConfig::XXHASH PkgConfig::SODIUM PkgConfig::SQLITE Threads::Threads)
+  USES PkgConfig::SODIUM PkgConfig::SQLITE Threads::Threads)
 add_library(tanist_failover ALIAS layer_services)
 file(GLOB_RECURSE failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
 
@@ -120,6 +120,11 @@ file(GLOB_RECURSE failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
 # the application's SQLite, too. The linker leaves this object out of tanist.so, and libsqlite3 with it.
 set_source_files_properties(replicator/sqlite/sqlite_linked.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  set_source_files_properties(replicator/base/xxh3/avx2.cc
+                              PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -mavx2)
+endif()
 
 file(READ replicator/http/page.html page)
 file(CONFIGURE OUTPUT generated/replicator/http/page.inc CONTENT "R\"page(@page@)page\"" @ONLY)
@@ -140,8 +145,6 @@ target_link_options(tanist_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL
 # Whole shared libraries would take more memory in a program in C than the extension itself.
 if(NOT TANIST_SANITIZE)
   target_link_options(tanist_so PRIVATE -static-libstdc++ -static-libgcc)
-  find_library(XXHASH_STATIC libxxhash.a)
-  target_link_libraries(tanist_so PRIVATE layer_system $<$<BOOL:${XXHASH_STATIC}>:${XXHASH_STATIC}>)
 endif()
 include(CheckLinkerFlag)
 set(code_order -Wl,-T,${CMAKE_SOURCE_DIR}/extension/load/tanist.ld)

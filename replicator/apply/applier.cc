@@ -56,7 +56,7 @@ class HashedPages final : public PageSource {
         // Earlier pages need no hash: these displace every entry.
         if (page_count() - index > RecentPages::kPagesMax) return pgno;
         if (pgno.value == 1 && !keeps_write_version()) set_primary_page_1(image);
-        hashes.push_back({pgno.value, hash64_of_page(image)});
+        hashes.push_back({pgno.value, hash64(image)});
         return pgno;
     }
     std::vector<PageHash> hashes;

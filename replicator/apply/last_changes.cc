@@ -15,9 +15,9 @@ constexpr size_t kStoredCompared = 4;  // one page may have got its former conte
 
 PageHash LastChanges::hash_of(uint32_t pgno, ByteView image) {
     constexpr size_t kSizeAt = 28, kVersionsAt = 92, kHeaderEnd = 100;
-    if (pgno != 1) return {pgno, hash64_of_page(image)};
+    if (pgno != 1) return {pgno, hash64(image)};
     return {pgno, hash64(image.subspan(kSizeAt, kVersionsAt - kSizeAt)) ^
-                      hash64_of_page(image.subspan(kHeaderEnd))};
+                      hash64(image.subspan(kHeaderEnd))};
 }
 
 void LastChanges::record(const std::vector<PageHash>& changed, uint32_t db_pages) {

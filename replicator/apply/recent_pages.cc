@@ -39,7 +39,7 @@ std::optional<SavedPages> read_saved_pages(const std::string& path) {
 Result<uint64_t> hash_in_file(SqliteHandle& database, uint32_t pgno, MutableBytes image) {
     TANIST_TRY(database.read_db(uint64_t{pgno - 1} * image.size(), image));
     if (pgno == 1) set_primary_page_1(image);
-    return hash64_of_page(image);
+    return hash64(image);
 }
 
 // Picks the first pages of a list, and ever fewer of the later ones.
@@ -72,7 +72,7 @@ class RecentPages::Loader {
             if (!is_last_write(pages[i].value) || !is_certain || is_full()) continue;
             TANIST_TRY(log_.read_image(record, i, image_));
             if (pages[i].value == 1) set_primary_page_1(image_);  // a fence logs its mark
-            into_.add_oldest({pages[i].value, hash64_of_page(image_)});
+            into_.add_oldest({pages[i].value, hash64(image_)});
         }
         return ok_status();
     }

@@ -1,21 +1,16 @@
 #include "replicator/base/hash.h"
 
-#include <xxhash.h>
-
-// On x86 the shared libxxhash has variants that use the processor's widest vectors. They give the
-// same hashes, and take a quarter of the time for a page. The static library lacks them.
-extern "C" {
-[[gnu::weak]] decltype(XXH3_64bits) XXH3_64bits_dispatch;
-[[gnu::weak]] decltype(XXH3_128bits) XXH3_128bits_dispatch;
-[[gnu::weak]] decltype(XXH3_128bits_update) XXH3_128bits_update_dispatch;
-}
+#include "replicator/base/xxh3/xxh3.h"
 
 namespace tanist {
 namespace {
 
-template <class Function>
-Function* fastest(Function* variant, Function* plain) {
-    return variant != nullptr ? variant : plain;
+const Xxh3& xxh3() {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx2")) return kXxh3WithAvx2;
+#endif
+    static constexpr Xxh3 kPlain{XXH3_64bits, XXH3_128bits, XXH3_128bits_update};
+    return kPlain;
 }
 
 Hash128 from_xxh(XXH128_hash_t value) {
@@ -29,26 +24,19 @@ Hash128 from_xxh(XXH128_hash_t value) {
 
 }  // namespace
 
-// The extension calls this one. A weak symbol would bind to any libxxhash of the application.
-uint64_t hash64(ByteView bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+uint64_t hash64(ByteView bytes) { return xxh3().hash64(bytes.data(), bytes.size()); }
 
-uint64_t hash64_of_page(ByteView image) {
-    return fastest(XXH3_64bits_dispatch, XXH3_64bits)(image.data(), image.size());
-}
+Hash128 hash128(ByteView bytes) { return from_xxh(xxh3().hash128(bytes.data(), bytes.size())); }
 
-Hash128 hash128(ByteView bytes) {
-    return from_xxh(fastest(XXH3_128bits_dispatch, XXH3_128bits)(bytes.data(), bytes.size()));
-}
+struct Hasher128::State {
+    XXH3_state_t xxh;
+};
 
-Hasher128::Hasher128()
-    : state_(XXH3_createState(), [](XXH3_state_t* state) { XXH3_freeState(state); }) {
-    reset();
-}
-void Hasher128::reset() { XXH3_128bits_reset(state_.get()); }
+Hasher128::Hasher128() : state_(new State{}, [](State* state) { delete state; }) { reset(); }
+void Hasher128::reset() { XXH3_128bits_reset(&state_->xxh); }
 void Hasher128::update(ByteView bytes) {
-    const auto update = fastest(XXH3_128bits_update_dispatch, XXH3_128bits_update);
-    update(state_.get(), bytes.data(), bytes.size());
+    xxh3().update128(&state_->xxh, bytes.data(), bytes.size());
 }
-Hash128 Hasher128::digest() const { return from_xxh(XXH3_128bits_digest(state_.get())); }
+Hash128 Hasher128::digest() const { return from_xxh(XXH3_128bits_digest(&state_->xxh)); }
 
 }  // namespace tanist

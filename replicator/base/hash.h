@@ -7,12 +7,9 @@
 
 #include "replicator/base/bytes.h"
 
-struct XXH3_state_s;
-
 namespace tanist {
 
 uint64_t hash64(ByteView bytes);
-uint64_t hash64_of_page(ByteView image);  // the same value, faster; not for the extension
 Hash128 hash128(ByteView bytes);
 
 // hash128 over several pieces. The value equals that of one call over their concatenation.
@@ -24,7 +21,8 @@ class Hasher128 {
     Hash128 digest() const;
 
   private:
-    std::unique_ptr<XXH3_state_s, void (*)(XXH3_state_s*)> state_;
+    struct State;
+    std::unique_ptr<State, void (*)(State*)> state_;
 };
 
 }  // namespace tanist

@@ -8,7 +8,7 @@ if [ "$exported" != sqlite3_tanist_init ]; then
     echo "$library exports, instead of sqlite3_tanist_init alone: $exported" >&2
     exit 1
 fi
-undefined=$(nm -D --undefined-only "$library" | awk '{print $NF}' | grep -E '^(sqlite3_|XXH3_.*_dispatch)' || true)
+undefined=$(nm -D --undefined-only "$library" | awk '{print $NF}' | grep '^sqlite3_' || true)
 if [ -n "$undefined" ]; then
     echo "$library wants of its host by name: $undefined" >&2
     exit 1

@@ -3,6 +3,7 @@
 #include "replicator/base/bytes.h"
 #include "replicator/base/hash.h"
 #include "replicator/base/result.h"
+#include "replicator/base/xxh3/xxh3.h"
 
 namespace tanist {
 
@@ -70,6 +71,18 @@ TEST_CASE("hash: pieces hash like the whole") {
     CHECK(hasher.digest() == hash128(bytes));
     hasher.reset();
     CHECK(hasher.digest() == hash128({}));
+}
+
+TEST_CASE("hash: a processor without AVX2 gets the same values, for every length") {
+    Bytes bytes(5000);
+    for (size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<uint8_t>(i * i >> 3);
+    for (ByteView rest = bytes; !rest.empty(); rest = rest.subspan(1)) {
+        const Hash128 here = hash128(rest);
+        const auto* canonical = reinterpret_cast<const XXH128_canonical_t*>(here.bytes.data());
+        REQUIRE(XXH128_isEqual(XXH128_hashFromCanonical(canonical),
+                               XXH3_128bits(rest.data(), rest.size())));
+        REQUIRE(hash64(rest) == XXH3_64bits(rest.data(), rest.size()));
+    }
 }
 
 TEST_CASE("result: context goes in front of the message") {
