@@ -15,11 +15,13 @@ constexpr uint64_t kFirstBytes = 256u << 10;  // of a new log; make_room() alloc
 constexpr uint64_t kWriteAtOnceBytes = 1u << 20;
 constexpr uint64_t kSmallSync = 64u << 10;
 constexpr uint64_t kBlocksAhead = 256u << 10;
+constexpr uint64_t kAheadAtOnceBytes = 16u << 10;
 
-Status write_zeros(File& file, uint64_t from, uint64_t to) {
-    const Bytes zeros(static_cast<size_t>(std::min(kWriteAtOnceBytes, to - from)));
+// No write crosses a multiple of `step`.
+Status write_zeros(File& file, uint64_t from, uint64_t to, uint64_t step) {
+    const Bytes zeros(std::min(step, to - from));
     while (from < to) {
-        const size_t count = static_cast<size_t>(std::min<uint64_t>(zeros.size(), to - from));
+        const uint64_t count = std::min(step - from % step, to - from);
         TANIST_TRY(file.write_at(from, ByteView(zeros).first(count)));
         from += count;
     }
@@ -238,7 +240,7 @@ Status Log::State::cut_tail(const FoundLog& found) {
     recovery.torn_bytes = found.torn_bytes;
     recovery.torn_reason = found.torn_reason;
     const LiveSegment& end = segments.back();
-    return write_zeros(tail, end.end_offset, end.file_bytes);
+    return write_zeros(tail, end.end_offset, end.file_bytes, kWriteAtOnceBytes);
 }
 
 Status Log::State::write_mark(const BootId& of, Lsn synced) {
@@ -254,12 +256,15 @@ Status Log::State::write_mark(const BootId& of, Lsn synced) {
 // about twice as long. Commits may wait for small syncs, so zeros are written ahead of those. Under
 // heavy load syncs are few and large, and the bytes are written only once. If this fails, only
 // speed is lost.
+//
+// The zeros go in small pieces. One large write would make one large folio in Linux's page cache.
+// Each small write and sync would then walk all blocks of that folio.
 void Log::State::write_blocks_ahead() {
     const uint64_t begun = std::exchange(synced_at, buffer_at);
     if (buffer_at - begun > kSmallSync || buffer_at + kSmallSync <= blocks_to) return;
     const uint64_t from = std::max(buffer_at, blocks_to);
     const uint64_t to = std::min(buffer_at + kBlocksAhead, segments.back().file_bytes);
-    if (from < to && write_zeros(tail, from, to).ok()) blocks_to = to;
+    if (from < to && write_zeros(tail, from, to, kAheadAtOnceBytes).ok()) blocks_to = to;
 }
 
 // Frees the space that deltas have saved. A short log keeps that space, because it reuses its
