@@ -155,7 +155,7 @@ include(GNUInstallDirs)
 file(RELATIVE_PATH daemon_from_library ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_BINDIR}/tanistd)
 target_compile_definitions(tanist_so PRIVATE TANIST_DAEMON_FROM_LIBRARY="${daemon_from_library}")
 
-add_executable(tanistd replicator/tanistd_main.cc)
+add_executable(tanistd replicator/tanistd_main.cc replicator/posix_getpid.cc)
 target_link_libraries(tanistd PRIVATE layer_node)
 
 # The engine for ship=thread is a module of its own, so that other applications never load libzmq.
