@@ -5,7 +5,7 @@
 // are floors for the WAL writer and the applier. A floor makes only the system calls.
 //
 // Checkpoints are part of all three, every 1000 frames, without fsync: a disk that others use as
-// well would drown the difference. Only the applier syncs, once for each new WAL's header.
+// well would drown the difference.
 //
 // The stock pager is called directly: Debian's libsqlite3 exports its internal functions. That is
 // good enough for a yardstick and for nothing else; where they are missing, so is the comparison.
@@ -217,6 +217,7 @@ double run_applier(const std::string& path, const std::vector<Commit>& commits, 
     IntentFile intent = must(IntentFile::open(path + "-intent"));
     must(intent.write({log->base(), log->base()}, false));
     auto applier = must(Applier::open(linked_sqlite(), path, intent, *reader));
+    applier->handle().skip_syncs();
     must(applier->checkpoints().run("PRAGMA synchronous=OFF"));
     const auto start = steady_clock::now();
     while (applier->applied().position.lsn < log->end().position.lsn) {
