@@ -121,8 +121,9 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     }
     if (is_untold(verified_json(site_.layout), target.endpoint)) {
         return refused(target.name +
-                       " differs from this node, and either may be damaged; run tanist resync, or "
-                       "if this node is the damaged side, remove " +
+                       " differs from this node, and either may be damaged; first find the damaged "
+                       "side, as with PRAGMA integrity_check; if it is the replica, run tanist "
+                       "resync; if it is this node, remove " +
                        site_.layout.verified());
     }
     std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);

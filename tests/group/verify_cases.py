@@ -79,7 +79,8 @@ def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab
         set_up(lab)
         mapped[409700] ^= 1
     restart_a_day_later(lab), ends_with(lab, differing_pages=1)
-    assert 'either may be damaged' in str(lab.tanist('switchover', A, '--to', 'b'))
+    refusal = str(lab.tanist('switchover', A, '--to', 'b'))
+    assert refusal.index('find the damaged side') < refusal.index('resync')
     os.remove(A + '-tanist/verified'), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
 
 
