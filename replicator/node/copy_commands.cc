@@ -2,6 +2,7 @@
 
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
+#include "replicator/primary/verifier.h"
 #include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
@@ -84,10 +85,11 @@ bool take_copy_command(const Site& site, const RunningRole& role, node_order::Co
     if (role.engine() == nullptr) {
         answer(not_the_primary(site));
     } else if (kind == Kind::verify) {
-        role.engine()->verify(answer);
+        role.engine()->verifier().order({"", answer});
     } else {
         const Result<Member> member = replica_to_resync(site.layout, command.asked.node);
-        member ? role.engine()->resync(member->endpoint, answer) : answer(member.error());
+        member ? role.engine()->verifier().order({member->endpoint, answer})
+               : answer(member.error());
     }
     return true;
 }

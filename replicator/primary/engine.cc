@@ -589,12 +589,6 @@ Status Engine::close_gate_of_files(Nanos patience) {
 
 void Engine::append_barrier() { state_->capture->request_epoch_record(); }
 
-void Engine::verify(std::function<void(Result<std::string>)> answer) {
-    state_->verifier->order({"", std::move(answer)});
-}
-
-void Engine::resync(const std::string& endpoint, std::function<void(Result<std::string>)> answer) {
-    state_->verifier->order({endpoint, std::move(answer)});
-}
+Verifier& Engine::verifier() { return *state_->verifier; }
 
 }  // namespace tanist

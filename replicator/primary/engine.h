@@ -25,6 +25,8 @@
 
 namespace tanist {
 
+class Verifier;
+
 struct EngineOptions {
     std::string db_path;
     Settings settings;
@@ -86,11 +88,7 @@ class Engine {
     void resume_files();
     Status set_files_writable(bool writable);
     Status close_gate_of_files(Nanos patience);
-    // Compares the replicas' databases with this one. `answer` gets the report as a JSON object, on
-    // another thread, unless the engine stops before. See verifier.h. Any thread.
-    void verify(std::function<void(Result<std::string> report)> answer);
-    // Repairs a replica's database by a delta sync, then does the same as verify().
-    void resync(const std::string& endpoint, std::function<void(Result<std::string>)> answer);
+    Verifier& verifier();  // any thread
 
   private:
     struct State;

@@ -23,6 +23,7 @@ constexpr Nanos kDeltaSyncPatience = 12h;  // no replica is compared meanwhile
 constexpr Nanos kCapturePatience = 10s;
 constexpr Nanos kPollAgain = 2ms;
 constexpr Nanos kStateWait = 500ms;
+constexpr Nanos kWriteAgain = 1s;
 constexpr size_t kPagesShown = 1000;
 
 // With ship=thread this thread runs during exit(), which would destroy a constant.
@@ -72,12 +73,14 @@ void Verifier::take(const std::string& endpoint, Lsn at, const SyncPages& differ
 void Verifier::run() {
     give_way(kShippingGivesWay);
     while (!orders_.closed()) {
-        const Nanos left = std::clamp(step_due_ - boot_now(), Nanos(0), Nanos(1h));
+        const Nanos longest = unkept_.is_null() ? 1h : kWriteAgain;
+        const Nanos left = std::clamp(step_due_ - boot_now(), Nanos(0), longest);
         for (const Order& order : orders_.wait(left)) {
             has_order_.store(true);
             order.answer(carry_out(order));
         }
         has_order_.store(false);
+        if (!unkept_.is_null() && write_result()) keep_schedule();
         if (boot_now() < step_due_ || orders_.closed()) continue;
         const Nanos pause = step_of_pass();
         step_due_ = boot_now() + pause;
@@ -366,8 +369,8 @@ Status Verifier::take_log(Work& work) {
 }
 
 // For the status. A replica that was not compared keeps the difference that was found before.
-void Verifier::keep_result(const Outcome& outcome) const {
-    const Json before = verified_json(layout_);
+void Verifier::keep_result(const Outcome& outcome) {
+    const Json before = last_result();
     Json kept{{"unix_ns", unix_now_ns()},
               {"position", to_string(outcome.at)},
               {"replicas", Json::array()}};
@@ -388,11 +391,35 @@ void Verifier::keep_result(const Outcome& outcome) const {
              {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});
     }
     kept["differing_pages"] = total;
-    const std::string text = json_line(kept) + "\n";
-    if (Status written = replace_file(layout_.verified(), view_of(text)); !written) {
+    {
+        const std::lock_guard lock(keeping_);
+        unkept_ = std::move(kept);
+    }
+    if (const Status written = write_result(); !written) {
         note(NoteLevel::warning, "the result of a comparison is not kept",
              {{"reason", written.error().message}});
     }
+}
+
+// The status reads the file, so a difference that the file lacks needs a problem of its own.
+Status Verifier::write_result() {
+    Status written = replace_file(layout_.verified(), view_of(json_line(unkept_) + "\n"));
+    std::string problem;
+    for (const Json& replica : at(unkept_, "replicas")) {
+        if (written || number(replica, "differing_pages") == 0) continue;
+        problem = "the database of " + text(replica, "endpoint") +
+                  " differs from this one, and that result is not kept; make room for " +
+                  layout_.verified() + ", or repair its disk";
+    }
+    control_.set_problem(Topic::comparison, problem);
+    const std::lock_guard lock(keeping_);
+    if (written) unkept_ = nullptr;
+    return written;
+}
+
+Json Verifier::last_result() const {
+    const std::lock_guard lock(keeping_);
+    return unkept_.is_null() ? verified_json(layout_) : unkept_;
 }
 
 std::string Verifier::report_of(const Outcome& whole, Nanos took) const {

@@ -58,7 +58,7 @@ Nanos Verifier::step_of_pass() {
 
 Status Verifier::compare_part(std::vector<Copy> copies, uint32_t first) {
     const Outcome part = TANIST_TRY(compare_pages(std::move(copies), first, Extent::part));
-    const Json before = verified_json(layout_);
+    const Json before = last_result();
     std::vector<Copy> suspects;
     std::ranges::copy_if(part.copies, std::back_inserter(suspects), [&](const Copy& copy) {
         return !copy.differing.empty() ||
@@ -132,7 +132,9 @@ void Verifier::finish_pass(const Outcome& whole) {
     keep_schedule();
 }
 
+// The result is written first. If this engine ends without it, the next one repeats the comparison.
 void Verifier::keep_schedule() const {
+    if (!schedule_ || !unkept_.is_null()) return;
     const std::string text = json_line(schedule_->to_json()) + "\n";
     if (const Status written = replace_file(layout_.verifying(), view_of(text)); !written) {
         note(NoteLevel::warning, "the progress of a comparison is not kept",

@@ -243,6 +243,7 @@ enum class Topic : uint32_t {
     retention = 18,   // the replica drops a later segment, or keeps the log of a sync
     election = 19,    // this node leads, or hears a primary
     disk = 30,        // no sync has been under way for long
+    comparison = 33,  // Layout::verified() is written, or a later result has no difference
     // Notices.
     restore = 2,          // the former WAL is gone
     rule = 4,             // the settings are stored

@@ -73,15 +73,39 @@ def a_daily_pass_blames_no_replica_if_the_primary_may_be_damaged(lab):
     assert not glob.glob('*/x.db-tanist/differs')
 
 
-@case
-def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab):
+def damage_primary(lab):
     with map_for_unseen_writes(lab, 409700) as mapped:
         set_up(lab)
         mapped[409700] ^= 1
-    restart_a_day_later(lab), ends_with(lab, differing_pages=1)
+
+
+@case
+def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab):
+    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1)
     refusal = str(lab.tanist('switchover', A, '--to', 'b'))
     assert refusal.index('find the damaged side') < refusal.index('resync')
     os.remove(A + '-tanist/verified'), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
+
+
+def find_unkept_difference(lab):
+    damage_primary(lab), os.symlink('/verified.new-*', 'fail')
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        restart_a_day_later(lab)
+    eventually(lambda: 'is not kept' in open('a.log').read())
+
+
+@case
+def a_difference_that_cannot_be_written_is_a_problem_and_prevents_a_switchover(lab):
+    find_unkept_difference(lab)
+    assert 'either may be damaged' in str(lab.tanist('switchover', A, '--to', 'b'))
+    assert 'may be damaged' in str(lab.tanist('switchover', A)) and 'b.sock differs' in lab.problems(A)
+    os.remove('fail'), ends_with(lab, differing_pages=1)
+    eventually(lambda: 'not kept' not in lab.problems(A) and next_pages(lab) == [])
+
+
+@case
+def a_difference_that_cannot_be_written_is_found_again_after_a_restart(lab):
+    find_unkept_difference(lab), lab.stop('a'), start(lab, 'a'), ends_with(lab, differing_pages=1)
 
 
 @case
