@@ -12,6 +12,7 @@
 #include <set>
 #include <thread>
 
+#include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/group/step_window.h"
 #include "replicator/shm/pack_request.h"
@@ -48,8 +49,8 @@ class Packer {
     Status flush(Nanos patience);
     // True: the thread is late, so the files may have commits that `pending` does not count.
     bool is_overdue() const;
-    // Begins to compare every page of every file with the pack, unless that is under way. It takes
-    // a tenth of the packer's time. Each file that differs is added to Layout::differing().
+    // Begins to compare every page of every file with the pack. It takes a tenth of the packer's
+    // time. Each file that differs is added to Layout::differing().
     void compare_all() { comparison_is_asked_.store(true); }
     // refused: a database may have commits that the packer cannot take.
     Status may_drain();
@@ -226,13 +227,9 @@ class Packer {
         UsersOfRemovedWals found;
         Instant expires;
     } reader_search_;
-    struct {
-        std::vector<std::string> names;  // the last one is being compared
-        uint32_t pages = 0;              // of that file, so far
-        int failures = 0;                // in a row
-        NameSet unrecorded;              // they differ, and Layout::differing() lacks them
-        Instant due;
-    } comparison_;
+    ComparisonQueue comparison_{control_};
+    Instant comparison_due_;
+    NameSet unrecorded_;  // they differ, and Layout::differing() lacks them
     std::thread thread_;
 };
 

@@ -17,7 +17,6 @@ constexpr Nanos kStampsEvery = 1s;
 constexpr Nanos kComparisonLongest = 2ms;  // between two rounds
 constexpr Nanos kComparisonPauseMost = 1s;
 constexpr uint32_t kComparisonBytes = 256u << 10;
-constexpr int kComparisonTries = 100;
 constexpr size_t kStampsAtOnce = 1000;  // bounds the cost of an idle group
 constexpr size_t kBacklogPolls = 256;
 constexpr size_t kBacklogJobs = 32;
@@ -184,7 +183,7 @@ Status Packer::take_backlog() {
 // not even report that such a link was made.
 void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
-    ledger_.set_problem(".compared", move_to_list(comparison_.unrecorded, layout_.differing()));
+    ledger_.set_problem(".compared", move_to_list(unrecorded_, layout_.differing()));
     if (!is_writable()) return;
     // A watch does not report the rename of a parent directory.
     for (const std::string& directory : watch_.patterns().directories()) {
@@ -203,40 +202,39 @@ void Packer::compare_stamps() {
 
 // Runs between the rounds. It has its own connection, so that damage in the pack fails no round.
 Nanos Packer::compare_pages() {
-    if (comparison_is_asked_.exchange(false) && comparison_.names.empty()) {
-        for (const auto& [name, known] : ledger_.files()) comparison_.names.push_back(name);
+    if (comparison_is_asked_.exchange(false)) {
+        for (const auto& [name, known] : ledger_.files()) comparison_.add(name);
     }
-    if (comparison_.names.empty() || !is_writable()) return Nanos::max();
+    if (!is_writable()) return Nanos::max();
     const Instant began = boot_now();
-    if (began < comparison_.due) return comparison_.due - began;
-    Nanos pause = kComparisonPauseMost;
-    if (const auto pack = Pack::open(api_, layout_.db); pack && (*pack)->begin_read()) {
-        do {
-            compare_step(**pack);
-        } while (!comparison_.names.empty() && comparison_.failures == 0 && !(*pack)->failed() &&
-                 boot_now() - began < kComparisonLongest);
-        pause = background_pause(std::max(boot_now() - began, kComparisonLongest), pause);
-    }
-    comparison_.due = boot_now() + pause;
+    if (const Instant due = std::max(comparison_.due(), comparison_due_); began < due)
+        return due - began;
+    const auto pack = Pack::open(api_, layout_.db);
+    const Status opened = pack ? (*pack)->begin_read() : pack.error();
+    do {
+        opened ? compare_step(**pack) : comparison_.postpone(opened.error());
+    } while (comparison_.due() <= began && !(opened && (*pack)->failed()) &&
+             boot_now() - began < kComparisonLongest);
+    const Nanos pause =
+        background_pause(std::max(boot_now() - began, kComparisonLongest), kComparisonPauseMost);
+    comparison_due_ = boot_now() + pause;
     return pause;
 }
 
-// The disk may have damaged the file, so a difference is reported and not packed.
+// The disk may have damaged the file, so a difference is reported and not packed. A read that keeps
+// failing counts as a difference.
 void Packer::compare_step(Pack& pack) {
-    const std::string& name = comparison_.names.back();
-    const Result<Compared> found = compare_range(pack, name, comparison_.pages);
-    if (!found && ++comparison_.failures < kComparisonTries) return;
-    comparison_.failures = 0;
-    if (found && *found == Compared::partly) return;
-    if (found ? *found == Compared::different : found.error().is_bad_read && !pack.failed()) {
-        note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
-        comparison_.unrecorded.insert(name);
-    } else if (!found) {
-        note(NoteLevel::warning, "a database was not compared with the pack",
-             {{"name", name}, {"reason", found.error().message}});
+    ComparisonQueue::Turn turn = comparison_.turn();
+    const Result<Compared> found = compare_range(pack, turn.name, turn.pages);
+    if (!found && (!found.error().is_bad_read || pack.failed() ||
+                   turn.failures < ComparisonQueue::kFailuresUnreported))
+        return comparison_.postpone(found.error());
+    if (found && *found == Compared::partly) return comparison_.advance(turn.pages);
+    if (!found || *found == Compared::different) {
+        note(NoteLevel::error, "a database differs from the pack", {{"name", turn.name}});
+        unrecorded_.insert(turn.name);
     }
-    comparison_.names.pop_back();
-    comparison_.pages = 0;
+    comparison_.finish();
 }
 
 // Compares some pages after the first `done`, and advances `done`. Pages of later commits are left

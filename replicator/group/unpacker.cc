@@ -38,6 +38,12 @@ bool has_readers_of_lost_wal(const std::string& path, std::optional<UsersOfRemov
     return !users->refuse(path);
 }
 
+// A view is refused while a reader is in the middle of its open.
+bool proves_nothing(const Error& error) {
+    return error.code == Errc::busy || error.code == Errc::refused ||
+           error.code == Errc::not_found || lacks_descriptors(error);
+}
+
 // Runs on a thread of its own, so it needs its own connection to the pack.
 Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCopy& copy,
                               Nanos for_readers) {
@@ -101,61 +107,58 @@ Nanos Unpacker::until_due() const {
     for (const auto& [name, behind] : behind_)
         due = std::min(due, behind.is_long ? std::max(behind.due, poll) : behind.due);
     if (!backlog_.empty() || !next_backlog_.empty()) due = now;
-    if (!uncompared_.empty()) due = std::min(due, comparison_due_);
+    due = std::min(due, std::max(comparison_.due(), comparison_due_));
     return pack_ ? due - now : 1s;
 }
 
 void Unpacker::compare_all() {
-    for (const auto& [name, known] : ledger_.files()) uncompared_.insert(name);
-    uncompared_.insert(differing_.begin(), differing_.end());  // these may have been deleted
+    for (const auto& [name, known] : ledger_.files()) comparison_.add(name);
+    for (const std::string& name : differing_) comparison_.add(name);  // it may have been deleted
 }
 
 // While a difference is known, an operator may be waiting for its end. So there are no pauses then.
 Status Unpacker::compare_pages() {
     const Instant began = boot_now();
-    if (uncompared_.empty() || began < comparison_due_) return ok_status();
+    if (began < std::max(comparison_.due(), comparison_due_)) return ok_status();
     do {
         TANIST_TRY(compare_step());
-    } while (!uncompared_.empty() && boot_now() - began < kChoreLongest);
+    } while (comparison_.due() <= began && boot_now() - began < kChoreLongest);
     const Instant now = boot_now();
     comparison_due_ = differing_.empty() ? now + background_pause(now - began, 1s) : now;
     return ok_status();
 }
 
 // A whole file at once would hold its commits back. A file that is behind, locked or missing keeps
-// its last result. The names take turns, so frequent verifications leave none out.
+// its last result until a later turn.
 Status Unpacker::compare_step() {
-    if (compared_.pages == 0) {
-        const auto next = uncompared_.upper_bound(compared_.name);
-        compared_.name = next == uncompared_.end() ? *uncompared_.begin() : *next;
-    }
-    const std::string& name = compared_.name;
+    const std::string name = comparison_.turn().name;
+    const uint32_t done = comparison_.turn().pages;
     const auto packed = TANIST_TRY(pack_->find(name));
-    if (!packed || compared_.pages >= packed->pages) {
+    if (!packed || done >= packed->pages) {
         differing_.erase(name);
-    } else if (packed->tag == ledger_.get(name).tag && !behind_.contains(name)) {
-        PageList pages;
-        const uint32_t last = compared_.pages + kCompareStepBytes / packed->page_bytes;
-        add_range(pages, compared_.pages, std::min(last, packed->pages));
-        FileCopy closed(api_, layout_, name, ledger_.get(name), false);
-        FileCopy& copy = open_.contains(name) ? *open_.at(name).copy : closed;
-        const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
-        const bool pack_failed = pack_->failed();  // the primary compares the pack itself
-        if (pack_failed) failure_ = is_equal.error();
-        TANIST_TRY(reopen_failed_pack());
-        compared_.pages = pages.back();
-        if (is_equal && *is_equal) return ok_status();
-        const Errc code = is_equal ? Errc::corrupt : is_equal.error().code;
-        // A view is refused while a reader is in the middle of its open.
-        const bool proves_nothing = pack_failed || code == Errc::busy || code == Errc::refused ||
-                                    code == Errc::not_found ||
-                                    (!is_equal && lacks_descriptors(is_equal.error()));
-        if (!proves_nothing && differing_.insert(name).second)
-            note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
+        comparison_.finish();
+        return ok_status();
     }
-    compared_.pages = 0;
-    uncompared_.erase(name);
-    return ok_status();
+    if (packed->tag != ledger_.get(name).tag || behind_.contains(name)) {
+        comparison_.postpone({Errc::busy, name + " is not up to date"});
+        return ok_status();
+    }
+    PageList pages;
+    add_range(pages, done, std::min(done + kCompareStepBytes / packed->page_bytes, packed->pages));
+    FileCopy closed(api_, layout_, name, ledger_.get(name), false);
+    FileCopy& copy = open_.contains(name) ? *open_.at(name).copy : closed;
+    const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
+    if (is_equal && *is_equal) {
+        comparison_.advance(pages.back());
+    } else if (!is_equal && (pack_->failed() || proves_nothing(is_equal.error()))) {
+        comparison_.postpone(is_equal.error());  // the primary compares the pack itself
+        if (pack_->failed()) failure_ = is_equal.error();
+    } else {
+        if (differing_.insert(name).second)
+            note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
+        comparison_.finish();
+    }
+    return reopen_failed_pack();
 }
 
 void Unpacker::save_differing() {

@@ -6,6 +6,7 @@
 #include <future>
 #include <list>
 
+#include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/shm/control_block.h"
 
@@ -93,11 +94,7 @@ class Unpacker {
     std::set<std::string> backlog_;     // to check when there is time
     std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
     std::set<std::string> next_backlog_;
-    NameSet uncompared_;  // see compare_all()
-    struct {
-        std::string name;  // the present or the last one
-        uint32_t pages = 0;
-    } compared_;
+    ComparisonQueue comparison_{control_};
     Instant comparison_due_;
     NameSet differing_;
     NameSet differing_saved_;

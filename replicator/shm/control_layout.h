@@ -260,6 +260,7 @@ enum class Topic : uint32_t {
     commands = 29,        // the admin socket is open
     other_writer = 31,    // only the next role
     read_only = 32,       // the named processes have closed their databases
+    uncompared = 34,      // the comparison of the named files goes on, or the daemon gives it up
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

@@ -210,3 +210,29 @@ def a_reader_in_the_middle_of_its_open_makes_no_file_of_a_replica_differ(lab):
         fcntl.lockf(file, fcntl.LOCK_SH, 510, 0x40000002)  # SQLite's SHARED lock, before the wal-index
         lab.must('verify', 'a'), eventually(lambda: 'differs from the pack name=y.db' in open('b.log').read())
     assert 'differs from the pack name=x.db' not in open('b.log').read()
+
+
+def is_compared_after_its_lock(lab, node, begin_comparison):
+    """The file has a bad block, so its comparison shows."""
+    notice = lambda: lab.must('status', node)['notice']
+    create(A, megabytes=1), lab.cluster(), become_equal('a', 'b')
+    eventually(lambda: not any(path.endswith('x.db') for path in lab.open_files(node)))
+    with open(node + '/x.db', 'rb') as file:
+        fcntl.lockf(file, fcntl.LOCK_SH, 510, 0x40000002), begin_comparison()
+        eventually(lambda: 'x.db is not compared' in notice())
+        spoil(node + '/x.db', 409600)
+    eventually(lambda: 'x.db differ' in lab.problems(node) and not notice())
+
+
+@case
+@with_bad_blocks
+def a_locked_file_of_a_replica_is_named_and_compared_later(lab):
+    is_compared_after_its_lock(lab, 'b', lambda: lab.must('verify', 'a'))
+
+
+@case
+@with_bad_blocks
+def a_locked_file_of_a_primary_is_named_and_compared_later(lab):
+    def begin_pass():
+        lab.stop('a'), os.utime('a/.group-tanist/identity', (time.time() - 25 * 3600,) * 2), lab.start('a')
+    is_compared_after_its_lock(lab, 'a', begin_pass)
