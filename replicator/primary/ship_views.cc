@@ -42,7 +42,7 @@ void ShipLoop::publish_views() {
     bool shipped = true;
     bool served = true;
     bool present_served = true;
-    uint64_t late = 0;
+    uint64_t late = 0, overdue = 0;
     Nanos nearest = Nanos::max(), farthest(0);
     ReplicaCounts following;
     const Nanos timeout = shortest_timeout(control_, now);
@@ -60,6 +60,7 @@ void ShipLoop::publish_views() {
         needed = std::min(needed, view.needs);
         if (streams || view.state == PeerState::syncing) awaited = std::min(awaited, view.needs);
         late |= uint64_t{view.late} << i;
+        overdue |= uint64_t{view.install_is_overdue} << i;
         const Lag lag = history_.behind(view.reached(), now);
         Peer& peer = *peers_[i];
         if (view.state < PeerState::syncing) peer.round_trip.reset();
@@ -84,6 +85,7 @@ void ShipLoop::publish_views() {
     control_->group.round_trip_ns.store(nearest == Nanos::max() ? 0 : nearest.count(),
                                         std::memory_order_relaxed);
     control_->late_peers.store(late, std::memory_order_relaxed);
+    control_->overdue_installs.store(overdue, std::memory_order_relaxed);
     control_->following.store(following, std::memory_order_relaxed);
     publish_risk(now);
     rearm_when_caught_up(farthest);

@@ -495,6 +495,8 @@ struct ControlBlock {
     std::atomic<int64_t> polls_paid_ns;  // VFS, boot clock; see poll_budget.h
     // The running daemon must follow this epoch. The node file lacks it if its write has failed.
     std::atomic<uint64_t> superseded_by;
+    // Primary: bit i is set if the replica in peer[i] takes too long to install its sync.
+    std::atomic<uint64_t> overdue_installs;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

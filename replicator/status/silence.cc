@@ -1,5 +1,7 @@
 #include "replicator/status/silence.h"
 
+#include <algorithm>
+
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/running_sync.h"
@@ -46,6 +48,17 @@ std::string why_sync_is_long(uint32_t process, const std::string& path, Nanos ag
            " s for the disk of " + path + "; unless it writes very much, look at that disk";
 }
 
+std::string why_uninstalled(const Control& control) {
+    const uint64_t overdue = control->overdue_installs.load();
+    for (size_t i = 0; i < std::min<size_t>(control->peers.load(), limits::kMembersMax); ++i) {
+        if ((overdue >> i & 1) == 0 || control.peer(i).state != PeerState::syncing) continue;
+        return control.peer(i).endpoint +
+               " has not installed its delta sync in time, and confirms no commit; see `tanist "
+               "status` there, and look at its disk";
+    }
+    return "";
+}
+
 }  // namespace
 
 std::string why_starting(uint32_t process) {
@@ -78,7 +91,8 @@ std::string why_silent(const Control& control, const Layout& layout, Role role) 
            ", and when it ends, the next commit through the extension starts another";
 }
 
-std::string why_stalled(const Control& control) {
+std::string why_stalled(const Control& control, Role role) {
+    if (role != Role::replica) return role == Role::primary ? why_uninstalled(control) : "";
     const Nanos store(control->store_stall_ns.load()), apply(control->apply_stall_ns.load());
     if (store >= kStalledAfter) {
         return "commits wait, and " + process_of(control) + " has stored" + nothing_for(store) +

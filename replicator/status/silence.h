@@ -13,8 +13,9 @@ namespace tanist {
 std::string why_starting(uint32_t process);
 // A thread that publishes the status is silent, so the status may be out of date.
 std::string why_silent(const Control& control, const Layout& layout, Role role);
-// A replica answers, but its log or its database does not advance.
-std::string why_stalled(const Control& control);
+// A replica answers, but its log or its database does not advance. A primary knows that only of a
+// replica that does not install its delta sync.
+std::string why_stalled(const Control& control, Role role);
 // Sets or ends the problem of a sync that does not return, in this process or in a program. It ends
 // no lease, because a large sync looks the same. Requires: ship.lock.
 void report_long_sync(Control& control, const Layout& layout);

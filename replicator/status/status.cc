@@ -489,8 +489,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (const std::string last = control.problem(); live) {
         add_problem(json, "silent", silence);
         add_problem(json, "engine", last);
-        if (role == Role::replica && silence.empty())
-            add_problem(json, "stalled", why_stalled(control));
+        if (silence.empty()) add_problem(json, "stalled", why_stalled(control, role));
     } else {
         add_problem(json, "stopped",
                     stopped_advice(layout, role, json.contains("superseded_by")) +

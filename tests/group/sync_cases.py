@@ -152,10 +152,21 @@ def a_sync_is_finished_without_its_primary_after_a_power_cut_at_its_new_file(lab
     start(lab, 'b'), lab.fail_over(new=B), shows(B, 1, 2)
 
 
-def remove_file_of_half_install(lab):
+def fill_disk_with_install(lab):
     lab.small_disk('b'), create_with_backup(34), set_up(lab), lab.stop('a')
     run(A, 'UPDATE ballast SET b = randomblob(1000000)'), start(lab, 'a')
     eventually(lambda: os.path.exists(B + '-tanist/base/install') and lab.must('status', B)['problem'])
+
+
+@case
+def an_install_that_does_not_end_is_a_problem_of_the_primary(lab):
+    fill_disk_with_install(lab), eventually(lambda: 'b.sock has not installed' in lab.problems(A))
+    subprocess.run('mount -o remount,size=300m b'.split(), check=True)
+    become_equal('a', 'b'), eventually(lambda: not lab.problems(A))
+
+
+def remove_file_of_half_install(lab):
+    fill_disk_with_install(lab)
     lab.stop('b'), subprocess.run(f'mount -o remount,size=300m b && rm -f {B} {B}-wal {B}-shm', shell=True, check=True)
 
 

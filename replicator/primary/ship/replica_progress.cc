@@ -17,6 +17,10 @@ constexpr Nanos kSyncUnansweredAfter = std::chrono::seconds(10);
 
 constexpr Nanos kSendSyncedEvery = std::chrono::milliseconds(20);
 
+// An install reports no progress. It may write the whole database twice, on a slow disk.
+constexpr Nanos kInstallWithin = std::chrono::seconds(20);
+constexpr uint64_t kInstalledBytesPerSecond = 10u << 20;
+
 // A record begins anew in each session, but a sync keeps the pages that have arrived. So a sync
 // takes over after this many sessions have ended this far into the same record.
 constexpr int kBrokenTransfersMax = 3;
@@ -70,6 +74,8 @@ struct ReplicaProgress::State {
     Lsn sync_base, sync_end;
     uint64_t syncs = 0;  // begun in this session; also the number of the newest
     Instant now, heard, started, due, last_beat, last_commit, sync_begun;
+    Instant install_began;  // `now`, unless the replica has all that its install needs
+    Nanos install_patience = kInstallWithin;
     Nanos backoff = limits::kReconnectMin;
     PeerState reported = PeerState::none;
     std::string reported_reason;
@@ -252,6 +258,7 @@ void ReplicaProgress::State::pump() {
 }
 
 void ReplicaProgress::State::on_time() {
+    if (sync != SyncStep::ending || received < sync_end) install_began = now;
     if (phase == Phase::idle) {
         if (now >= due) connect();
         return;
@@ -437,6 +444,8 @@ void ReplicaProgress::State::on(const input::SyncSourceReady& event) {
     sync = SyncStep::begun;
     sync_begun = now;
     sync_base = event.begin.base.lsn;
+    const uint64_t bytes = uint64_t{event.begin.db_pages} * event.begin.page_bytes;
+    install_patience = kInstallWithin + std::chrono::seconds(bytes / kInstalledBytesPerSecond);
     // The replica is about to discard what it holds beyond the base.
     received = std::min(received, sync_base);
     durable = std::min(durable, sync_base);
@@ -513,6 +522,7 @@ ReplicaProgressView ReplicaProgress::view() const {
     if (s.sync >= State::SyncStep::begun) view.needs = std::max(s.received, s.sync_base).next();
     view.heard = s.heard;
     view.late = s.late;
+    view.install_is_overdue = s.now - s.install_began >= s.install_patience;
     return view;
 }
 

@@ -162,7 +162,8 @@ struct ReplicaProgressView {  // for status, ack rules and retention
     Lsn received, durable, applied;  // comparable with our log only while streaming
     Lsn needs;  // oldest record it still needs; retention keeps it. Zero: unknown
     Instant heard{0};
-    bool late = false;  // the replica applies late on purpose
+    bool late = false;                // the replica applies late on purpose
+    bool install_is_overdue = false;  // it has all of its sync, and does not install it
     // The position that counts for its lag: the log of a replica that applies late.
     Lsn reached() const { return late ? durable : applied; }
 };
