@@ -319,7 +319,7 @@ void ApplyLoop::run() {
         else
             apply_what_is_due();
         if (unpacker_ && applier_ && !syncing_ && published == publications_) publish_applied();
-        const bool idle = commands.empty() && for_files >= kIdle / 2;
+        const bool idle = has_rested();
         maintain_former_readers();
         if (applier_ && !syncing_) maintain_database(idle);
         if (applier_ && !syncing_) maintain(idle);
@@ -345,6 +345,16 @@ void ApplyLoop::run() {
     if (settled) return end_turn();
     note(NoteLevel::warning, "the replica's stop is not durable",
          {{"reason", settled.error().message}});
+}
+
+// True once in each kIdle without an applied record. Commands do not count, because a comparison
+// may send them without end.
+bool ApplyLoop::has_rested() {
+    const Instant now = boot_now();
+    const bool has_applied = std::exchange(rests_at_, applied()) != applied();
+    if (!has_applied && now - rests_since_ < kIdle) return false;
+    rests_since_ = now;
+    return !has_applied;
 }
 
 void ApplyLoop::maintain(bool idle) {

@@ -46,6 +46,7 @@ class ApplyLoop {
     void handle(receiver_action::SyncAborted& command);
     void handle(apply_command::SyncLogKept& command);
     void handle(receiver_action::Compare& command);
+    bool has_rested();
     void maintain(bool idle);
     void apply_what_is_due();
     void apply_failed(const Error& error, Lsn target);
@@ -93,6 +94,8 @@ class ApplyLoop {
     SharedLock file_;           // of the applier; it shows readers, and is never taken
     OutsideWrites outside_{shared_.control};
     SharedLock former_file_;  // was replaced, and has readers
+    LogPoint rests_at_;
+    Instant rests_since_;
     Instant maintained_at_;
     Instant polled_at_;
     RateLimit log_checks_{5s};

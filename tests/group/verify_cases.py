@@ -165,6 +165,12 @@ def frequent_passes_keep_no_idle_engine_alive(lab):
 
 
 @case
+def frequent_passes_put_off_no_checkpoint_of_a_replica(lab):
+    create(A, megabytes=5), lab.cluster(verify_every='1s'), eventually(lambda: lab.must('status', 'a')['verified'])
+    insert(lab.waiting(A, 'applied:1'), 1), eventually(lambda: os.path.getsize('b/.group-wal') == 0)
+
+
+@case
 def a_daily_pass_leaves_the_status_when_it_is_turned_off(lab):
     create(A), set_up(lab), lab.stop('b'), restart_a_day_later(lab), eventually(lambda: next_pages(lab) == [1])
     restart_a_day_later(lab, '--verify-every', 'off'), eventually(lambda: next_pages(lab) == [])
