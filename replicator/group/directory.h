@@ -28,6 +28,8 @@ struct FileStamp {
 Result<std::vector<std::string>> list_without_directories(const std::string& path);
 // invalid: it is a link, or no regular file.
 Result<FileStamp> stamp_of(const std::string& path);
+// The same for a path below `directory`, which spares the kernel the walk to it.
+Result<FileStamp> stamp_in(const File& directory, const std::string& name);
 // FileStamp::identity() alone. Since Linux 6.13, a query of a file's times makes the next write
 // change its inode. This call asks for none of those times.
 Result<int64_t> identity_of(const File& file);
@@ -87,6 +89,9 @@ class DirectoryWatch {
                 std::vector<std::string>& names);
     // False: changes were lost, so list the directories again.
     bool take(std::vector<Change>& changes);
+    // Asks the file system only if listing and events do not exclude it. If the answer is false and
+    // out of date, a later take() has this name, or fails.
+    bool has_wal(const std::string& name) const;
 
   private:
     const std::string root_;
@@ -95,6 +100,7 @@ class DirectoryWatch {
     int fd_;
     std::map<int, std::string> watched_;
     NameSet journals_;  // the WALs and journals that existed at the last event
+    NameSet listed_;    // the directories whose last list() has succeeded
 };
 
 }  // namespace tanist

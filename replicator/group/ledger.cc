@@ -44,8 +44,11 @@ Result<bool> is_stored_in(FileView& view, uint32_t pgno, MutableBytes image) {
 }  // namespace
 
 bool is_at_rest(const std::string& path, const FilePlace& place) {
+    return place.stamp_counts && !path_exists(path + "-wal") && is_unchanged(path, place);
+}
+
+bool is_unchanged(const std::string& path, const FilePlace& place) {
     if (!place.stamp_counts || place.backfilled != place.wal.max_frame) return false;
-    if (path_exists(path + "-wal")) return false;
     const Result<FileStamp> stamp = stamp_of(path);
     return stamp && *stamp == place.stamp;
 }

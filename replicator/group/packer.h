@@ -191,15 +191,16 @@ class Packer {
     Ledger ledger_;
     std::unique_ptr<Pack> pack_;  // null after an error
     std::map<std::string, Work> work_;
-    NameSet overwritten_;                  // Work::overwritten of the files without a Work
-    std::deque<std::string> backlog_;      // files that may have changed unseen
-    Instant backlog_since_;                // its files count as due since then
-    NameSet arrivals_;                     // they may be known under another name
-    NameSet behind_;                       // as in Layout::behind()
-    NameSet directories_;                  // as in Layout::directories(): name, birth, subvolume
-    std::vector<std::string> uncompared_;  // in this pass of compare_stamps()
-    NameSet unsaved_tags_;                 // packed states that their files have lost
-    NameSet recorded_tags_;                // as in Layout::unsaved()
+    NameSet overwritten_;              // Work::overwritten of the files without a Work
+    std::deque<std::string> backlog_;  // files that may have changed unseen
+    Instant backlog_since_;            // its files count as due since then
+    NameSet arrivals_;                 // they may be known under another name
+    NameSet behind_;                   // as in Layout::behind()
+    NameSet directories_;              // as in Layout::directories(): name, birth, subvolume
+    NameSet unsaved_tags_;             // packed states that their files have lost
+    NameSet recorded_tags_;            // as in Layout::unsaved()
+    // The rest of this pass of compare_stamps(). The copied stamps spare searches in the ledger.
+    std::vector<std::pair<std::string, FileStamp>> uncompared_;
     std::set<int64_t> untidy_;
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;

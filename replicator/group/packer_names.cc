@@ -170,7 +170,8 @@ Status Packer::take_backlog() {
         const auto packed = pack_->find(name);
         if (pack_->failed()) return packed.error();
         if (packed && *packed && (*packed)->tag == known.tag && !(known.marked && is_writable()) &&
-            watch_.patterns().match(name) && is_at_rest(layout_.path_of(name), known.place))
+            watch_.patterns().match(name) && !watch_.has_wal(name) &&
+            is_unchanged(layout_.path_of(name), known.place))
             continue;
         Instant& due = touch(name).due;
         due = std::min(due, backlog_since_);
@@ -190,13 +191,16 @@ void Packer::compare_stamps() {
         if (!check_directory(directory)) scan_due_ = std::min(scan_due_, stamps_due_);
     }
     if (uncompared_.empty()) {
-        for (const auto& [name, known] : ledger_.files()) uncompared_.push_back(name);
+        for (const auto& [name, known] : ledger_.files())
+            uncompared_.emplace_back(name, known.place.stamp);
     }
+    const Result<File> root = File::open_unchecked(layout_.root(), File::Mode::read);
     for (size_t i = 0; i < kStampsAtOnce && !uncompared_.empty(); ++i, uncompared_.pop_back()) {
-        const std::string& name = uncompared_.back();
+        const auto& [name, known] = uncompared_.back();
         if (work_.contains(name)) continue;
-        const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
-        if (stamp && *stamp != ledger_.get(name).place.stamp) touch(name);
+        const Result<FileStamp> stamp =
+            root ? stamp_in(*root, name) : stamp_of(layout_.path_of(name));
+        if (stamp && *stamp != known && *stamp != ledger_.get(name).place.stamp) touch(name);
     }
 }
 

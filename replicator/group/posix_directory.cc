@@ -41,6 +41,17 @@ FileStamp to_stamp(const struct statx& found) {
                      (found.stx_mask & STATX_BTIME) != 0 ? ns(found.stx_btime) : 0};
 }
 
+Result<FileStamp> stamp_at(int directory, const std::string& path) {
+    struct statx found {};
+    if (::statx(directory, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME,
+                &found) != 0)
+        return system_error(path);
+    if (!S_ISREG(found.stx_mode))
+        return invalid(path +
+                       " is a link or no regular file; remove it, or move the real file there");
+    return to_stamp(found);
+}
+
 bool is_journal(const std::string& name) {
     return name.ends_with("-wal") || name.ends_with("-journal");
 }
@@ -61,15 +72,10 @@ Result<std::vector<std::string>> list_without_directories(const std::string& pat
     return names;
 }
 
-Result<FileStamp> stamp_of(const std::string& path) {
-    struct statx found {};
-    if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME,
-                &found) != 0)
-        return system_error(path);
-    if (!S_ISREG(found.stx_mode))
-        return invalid(path +
-                       " is a link or no regular file; remove it, or move the real file there");
-    return to_stamp(found);
+Result<FileStamp> stamp_of(const std::string& path) { return stamp_at(AT_FDCWD, path); }
+
+Result<FileStamp> stamp_in(const File& directory, const std::string& name) {
+    return stamp_at(directory.fd(), name);
 }
 
 Result<int64_t> identity_of(const File& file) {
@@ -191,6 +197,7 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
                             std::vector<std::string>& names) {
     std::string path = root_ + "/" + directory;
     path.pop_back();
+    listed_.erase(directory);
     TANIST_TRY(check_group_directory(path));
     if (fd_ < 0) fd_ = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     const uint32_t events = IN_CREATE | IN_DELETE | IN_MOVE | IN_CLOSE_WRITE | IN_ATTRIB |
@@ -210,7 +217,10 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
         std::string name = directory + file.substr(0, file.size() - suffix.size());
         if (patterns_.match(name)) names.push_back(std::move(name));
     }
-    if (watch >= 0) return ok_status();
+    if (watch >= 0) {
+        listed_.insert(directory);
+        return ok_status();
+    }
     return Error{Errc::io, path +
                                " cannot be watched, so changes are found once a second; raise "
                                "fs.inotify.max_user_instances and max_user_watches with sysctl"};
@@ -246,6 +256,12 @@ bool DirectoryWatch::take(std::vector<Change>& changes) {
     if (!complete)
         std::erase_if(journals_, [&](const auto& one) { return !path_exists(root_ + "/" + one); });
     return complete;
+}
+
+bool DirectoryWatch::has_wal(const std::string& name) const {
+    const std::string wal = name + "-wal";
+    if (listed_.contains(directory_part(name)) && !journals_.contains(wal)) return false;
+    return path_exists(root_ + "/" + wal);
 }
 
 }  // namespace tanist
