@@ -151,3 +151,10 @@ def a_program_that_asks_for_a_persistent_wal_leaves_a_group_nothing_to_recover(l
     sqlite.sqlite3_exec(db, b'INSERT INTO t VALUES(1)', None, None, None), sqlite.sqlite3_close(db)
     assert not os.path.exists('a/x.db-wal')
     lab.start('a'), shows('b/x.db', 1)
+
+
+@case
+def a_scan_finds_a_commit_that_only_the_wal_has(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('a')
+    with stock('a/x.db') as db:
+        insert(db, 1), lab.start('a'), shows('b/x.db', 1)
