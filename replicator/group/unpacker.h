@@ -24,6 +24,7 @@ class Unpacker {
     // If `records_wait` in the log, this call spends little time on files without commits.
     Lsn catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait);
     Nanos until_due() const;  // then call catch_up() again
+    bool has_long_work() const { return !long_work_.empty(); }
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
     // Compares every page of every file with the pack, in short steps between commits.

@@ -348,13 +348,14 @@ void ApplyLoop::run() {
 }
 
 // True once in each kIdle without an applied record. Commands do not count, because a comparison
-// may send them without end.
+// may send them without end. Long work on a file reads the pack, so its WAL could not be emptied.
 bool ApplyLoop::has_rested() {
     const Instant now = boot_now();
-    const bool has_applied = std::exchange(rests_at_, applied()) != applied();
-    if (!has_applied && now - rests_since_ < kIdle) return false;
+    const bool works = std::exchange(rests_at_, applied()) != applied() ||
+                       (unpacker_ && unpacker_->has_long_work());
+    if (!works && now - rests_since_ < kIdle) return false;
     rests_since_ = now;
-    return !has_applied;
+    return !works;
 }
 
 void ApplyLoop::maintain(bool idle) {
