@@ -119,7 +119,12 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    if (is_untold(role_.verified(), target.endpoint)) {
+    if (const Json verified = role_.verified(); is_untold(verified, target.endpoint)) {
+        if (verified != verified_json(site_.layout))
+            return refused(target.name +
+                           " differs from this node, and either may be damaged; first repair the "
+                           "disk that does not take " +
+                           site_.layout.verified() + ", and try again");
         return refused(target.name +
                        " differs from this node, and either may be damaged; first find the damaged "
                        "side, as with PRAGMA integrity_check; if it is the replica, run tanist "

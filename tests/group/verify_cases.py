@@ -97,7 +97,7 @@ def find_unkept_difference(lab):
 @case
 def a_difference_that_cannot_be_written_is_a_problem_and_prevents_a_switchover(lab):
     find_unkept_difference(lab)
-    assert 'either may be damaged' in str(lab.tanist('switchover', A, '--to', 'b'))
+    assert 'first repair the disk' in str(lab.tanist('switchover', A, '--to', 'b'))
     assert 'may be damaged' in str(lab.tanist('switchover', A)) and 'b.sock differs' in lab.problems(A)
     os.remove('fail'), ends_with(lab, differing_pages=1)
     eventually(lambda: 'not kept' not in lab.problems(A) and next_pages(lab) == [])
