@@ -406,7 +406,9 @@ Status Verifier::write_result() {
     Status written = replace_file(layout_.verified(), view_of(json_line(unkept_) + "\n"));
     std::string problem;
     for (const Json& replica : at(unkept_, "replicas")) {
-        if (written || number(replica, "differing_pages") == 0) continue;
+        if (written || number(replica, "differing_pages") == 0 ||
+            !control_.peer_at(text(replica, "endpoint")))
+            continue;
         problem = "the database of " + text(replica, "endpoint") +
                   " differs from this one, and that result is not kept; make room for " +
                   layout_.verified() + ", or repair its disk";

@@ -104,6 +104,12 @@ def a_difference_that_cannot_be_written_is_a_problem_and_prevents_a_switchover(l
 
 
 @case
+def a_difference_that_cannot_be_written_ends_with_its_member(lab):
+    find_unkept_difference(lab), eventually(lambda: 'not kept' in lab.problems(A))
+    lab.must('members', 'remove', A, 'b'), eventually(lambda: 'not kept' not in lab.problems(A))
+
+
+@case
 def a_difference_that_cannot_be_written_is_found_again_after_a_restart(lab):
     find_unkept_difference(lab), lab.stop('a'), start(lab, 'a'), ends_with(lab, differing_pages=1)
 
