@@ -153,6 +153,8 @@ Status Unpacker::compare_step() {
     } else if (!is_equal && (pack_->failed() || proves_nothing(is_equal.error()))) {
         comparison_.postpone(is_equal.error());  // the primary compares the pack itself
         if (pack_->failed()) failure_ = is_equal.error();
+        // A read-only reader that closes last leaves a WAL, which only an update recovers.
+        if (!pack_->failed() && !open_.contains(name)) next_backlog_.insert(name);
     } else {
         if (differing_.insert(name).second)
             note(NoteLevel::error, "a database differs from the pack", {{"name", name}});

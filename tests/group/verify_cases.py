@@ -248,3 +248,15 @@ def a_locked_file_of_a_primary_is_named_and_compared_later(lab):
     def begin_pass():
         lab.stop('a'), os.utime('a/.group-tanist/identity', (time.time() - 25 * 3600,) * 2), lab.start('a')
     is_compared_after_its_lock(lab, 'a', begin_pass)
+
+
+@case
+def a_wal_that_a_read_only_reader_has_left_holds_up_no_comparison(lab):
+    create(A, 1), create('a/y.db'), lab.cluster(), become_equal('a', 'b')
+    with stock('b/x.db', 'ro') as reader:
+        reader.execute('SELECT * FROM t').fetchall(), insert(lab.waiting(A, 'applied:1'), 2)
+        eventually(lambda: not any(path.endswith('x.db') for path in lab.open_files('b')))
+        for row in 1, 2, 3:  # the replica checks the file once more after its own close
+            insert(lab.waiting('a/y.db', 'applied:1'), row)
+    lab.must('verify', 'a'), eventually(lambda: not os.path.exists('b/x.db-wal'))
+    assert 'was not compared' not in open('b.log').read()
