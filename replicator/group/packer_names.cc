@@ -209,7 +209,10 @@ Nanos Packer::compare_pages() {
     if (comparison_is_asked_.exchange(false)) {
         for (const auto& [name, known] : ledger_.files()) comparison_.add(name);
     }
-    if (!is_writable()) return Nanos::max();
+    if (!is_writable()) {
+        comparison_.end_notice();
+        return Nanos::max();
+    }
     const Instant began = boot_now();
     if (const Instant due = std::max(comparison_.due(), comparison_due_); began < due)
         return due - began;

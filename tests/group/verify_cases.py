@@ -260,3 +260,13 @@ def a_wal_that_a_read_only_reader_has_left_holds_up_no_comparison(lab):
             insert(lab.waiting('a/y.db', 'applied:1'), row)
     lab.must('verify', 'a'), eventually(lambda: not os.path.exists('b/x.db-wal'))
     assert 'was not compared' not in open('b.log').read()
+
+
+@case
+def a_fenced_group_does_not_say_that_it_keeps_comparing(lab):
+    notice = lambda: lab.must('status', 'a')['notice']
+    create(A, 1), lab.cluster(verify_every='1s'), become_equal('a', 'b')
+    with open(A, 'rb') as file:
+        fcntl.lockf(file, fcntl.LOCK_SH, 510, 0x40000002), eventually(lambda: 'not compared' in notice())
+        fcntl.lockf(file, fcntl.LOCK_UN, 510, 0x40000002), lab.must('fence', 'a')
+    eventually(lambda: 'not compared' not in notice())

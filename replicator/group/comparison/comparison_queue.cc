@@ -1,6 +1,7 @@
 #include "replicator/group/comparison/comparison_queue.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "replicator/os/notes.h"
 
@@ -12,8 +13,8 @@ constexpr Nanos kCompareAgainMost = 10s;
 
 }  // namespace
 
-ComparisonQueue::~ComparisonQueue() {
-    if (!reported_.empty()) control_.set_notice(Topic::uncompared, "");
+void ComparisonQueue::end_notice() {
+    if (!std::exchange(reported_, {}).empty()) show();
 }
 
 void ComparisonQueue::add(const std::string& name) {

@@ -25,11 +25,12 @@ class ComparisonQueue {
     // `control` must outlive this object.
     explicit ComparisonQueue(Control& control) : control_(control) {}
     ComparisonQueue(const ComparisonQueue&) = delete;
-    ~ComparisonQueue();
+    ~ComparisonQueue() { end_notice(); }
 
     // A file that waits already keeps its turn, so frequent verifications leave none out.
     void add(const std::string& name);
     Instant due() const;  // of the first turn; INT64_MAX: there is none
+    void end_notice();    // until the next failure; for a caller that stops trying
 
     // The next four are about the first turn. Requires: there is one.
     const Turn& turn() const { return turns_.begin()->second; }
