@@ -121,9 +121,11 @@ file(GLOB_RECURSE failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
 set_source_files_properties(replicator/sqlite/sqlite_linked.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
+# g++ cannot compile xxhash.h at -Og.
+set_source_files_properties(replicator/base/hash.cc replicator/base/xxh3/avx2.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O2)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-  set_source_files_properties(replicator/base/xxh3/avx2.cc
-                              PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -mavx2)
+  set_property(SOURCE replicator/base/xxh3/avx2.cc APPEND PROPERTY COMPILE_OPTIONS -mavx2)
 endif()
 
 file(READ replicator/http/page.html page)
