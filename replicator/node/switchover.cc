@@ -119,8 +119,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    if (const Json verified = role_.verified(); is_untold(verified, target.endpoint)) {
-        if (verified != verified_json(site_.layout))
+    if (is_untold(role_.verified(), target.endpoint)) {
+        if (!is_untold(verified_json(site_.layout), target.endpoint))
             return refused(target.name +
                            " differs from this node, and either may be damaged; first repair the "
                            "disk that does not take " +
