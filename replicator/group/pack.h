@@ -23,7 +23,7 @@
 
 #include "replicator/apply/last_changes.h"
 #include "replicator/config/patterns.h"
-#include "replicator/group/background.h"
+#include "replicator/group/threads/background.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_statements.h"
 

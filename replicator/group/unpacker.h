@@ -1,6 +1,9 @@
 // On a group's replica the pack is the truth, and the unpacker makes the files equal to it. The
-// apply thread calls it after each commit to the pack. Long work on a file goes to one of two
-// other threads, so that it delays no other file. A file stays open only while it changes.
+// apply thread calls it after each commit to the pack. A file stays open only while it changes.
+//
+// No file may delay another one. So the apply thread only decides, and tasks on other threads read
+// and write the files. It waits for a short task, unless that task becomes overdue. A task that is
+// known to be long gets one of two further threads.
 #pragma once
 
 #include <future>
@@ -8,6 +11,7 @@
 
 #include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/file_copy.h"
+#include "replicator/group/threads/worker.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -43,44 +47,69 @@ class Unpacker {
         Instant failing_since;  // zero: it has not failed
         bool is_long = false;
         bool waits_for_readers = false;
-        bool has_thread = false;   // its FileCopy belongs to a LongWork
+        bool has_thread = false;   // the file and its FileCopy belong to a LongWork
         bool has_commits = false;  // false: the file is only new, renamed, deleted or suspected
     };
     struct Open {
-        std::unique_ptr<FileCopy> copy;
+        std::shared_ptr<FileCopy> copy;
         Instant used;
     };
 
+    // `call` may use only what it has captured, and the files of `names`.
+    struct Task {
+        std::vector<std::string> names;
+        Worker::Call call;
+    };
+    // A task that runs beside the rounds.
     struct LongWork {
         Lsn began;
         std::vector<std::string> names;
-        std::future<std::vector<Result<bool>>> outcomes;  // of the first names
+        std::future<Worker::Then> then;
+        std::optional<Instant> overdue_since;  // nothing: it was known to be long
     };
     enum class Wait { no, yes };
 
+    static constexpr Nanos kChoreLongest = 5ms;
+    static constexpr Nanos kUnpackLongest = 20ms;
+    static constexpr Nanos kLockedFilePatience = 1s;
+    static constexpr size_t kTasksAtOnce = 32;  // share one wake-up of the worker
+
+    bool does_all() const { return bytes_max_ == UINT64_MAX; }
     void round(Lsn applied, uint64_t bytes_max);
-    Status unpack(Lsn applied, uint64_t bytes_max);
-    Status update_files(uint64_t bytes_max);
-    std::vector<std::string> find_due(bool gives_way, bool does_all) const;
-    Status update_queue(bool gives_way, uint64_t bytes_max, size_t open_most);
-    Status check_backlog(uint64_t bytes_max);
+    Status unpack(Lsn applied);
+    Status update_files();
+    std::vector<std::string> find_due(bool gives_way) const;
+    Status update_queue(bool gives_way);
+    Status check_backlog();
     Status compare_pages();
-    Status compare_step();
     void save_differing();
     Status open_pack();
-    Status reopen_failed_pack();
+    Status renew_pack(bool is_lent);
     Status find_changes();
     Status scan(bool is_routine);
-
+    bool is_doubted(const std::string& name) const;
     Behind& touch(const std::string& name);
-    void rename(const Pack::Change& change);
-    FileCopy& copy_of(const std::string& name);
-    void updated(const std::string& name, const Result<bool>& outcome);
-    std::vector<std::string> batch_from(const std::string& name);
-    void begin_long_work(std::vector<std::string> names);
+    void take_from_backlog(const std::string& name);
+
+    // unpacker_tasks.cc
+    bool may_begin(const std::string& name) const;
+    size_t free_threads() const;
+    bool run(std::vector<Task> tasks, Instant until);  // false: one is overdue
+    void add_long_work(std::vector<std::string> names, std::future<Worker::Then> then,
+                       std::optional<Instant> overdue_since);
     void end_long_work(Wait wait);
-    bool is_slow_to_close(const std::string& name) const;
-    void close(const std::string& name);
+    std::shared_ptr<FileCopy> copy_of(const std::string& name);
+    Status update(const std::vector<std::string>& names, Instant until);
+    Task update_task(const std::string& name, size_t open_files);
+    void updated(const std::string& name, std::shared_ptr<FileCopy> copy,
+                 const Result<bool>& outcome);
+    std::vector<std::string> batch_from(const std::string& name);
+    void begin_long_update(std::vector<std::string> names);
+    Status compare_step();
+    void compared(uint32_t pages, const Result<bool>& is_equal, bool pack_failed);
+    void rename(const Pack::Change& change);
+    void forget(const std::string& name, const FileCopy& closed);
+    void close_all();
     void close_idle();
 
     const SqliteApi& api_;
@@ -88,7 +117,7 @@ class Unpacker {
     Control& control_;
     const size_t open_max_;
     Ledger ledger_;
-    std::unique_ptr<Pack> pack_;  // null after an error
+    std::shared_ptr<Pack> pack_;  // null after an error
     std::optional<DirectoryWatch> watch_;
     std::map<std::string, Behind> behind_;
     std::unordered_map<std::string, Open> open_;
@@ -97,6 +126,7 @@ class Unpacker {
     std::set<std::string> next_backlog_;
     ComparisonQueue comparison_{control_};
     Instant comparison_due_;
+    bool compares_ = false;  // a step of the comparison is running
     NameSet differing_;
     NameSet differing_saved_;
     Error failure_;  // the last one
@@ -106,11 +136,14 @@ class Unpacker {
     NameSet doubts_saved_;
     NameSet trusted_;
     int64_t last_change_ = 0;
-    Lsn seen_;  // `behind_` has every file that changed up to here
+    Lsn seen_;                // `behind_` has every file that changed up to here
+    uint64_t bytes_max_ = 0;  // of a short task in this round
+    size_t open_most_ = 0;    // files after this round
     Nanos for_readers_{0};
     bool records_wait_ = false;
     Instant scan_due_;
     Instant close_due_;
+    Worker worker_;
     std::list<LongWork> long_work_;
 };
 

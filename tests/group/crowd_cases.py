@@ -105,16 +105,16 @@ def a_deletion_that_a_scan_finds_waits_for_its_copy_behind_a_crowd(lab):
     assert open('a.log').read().split('database removed')[0].count('found name=z') == len(names)
 
 
-def hang_at(name):
-    """The replica's apply thread hangs when it makes this file, and no longer at an earlier one."""
-    os.symlink(name + '-tanist-new', 'next'), os.rename('next', 'hang')
+def hang_at(names):
+    """The replica hangs when it makes such files, and no longer at earlier ones. Four of them stop their directory."""
+    os.symlink(f'/.{names}-tanist-new', 'next'), os.rename('next', 'hang')
 
 
-def is_applied_before(lab, name):
-    """The hanging replica stores two commits, and may then go on up to that file."""
-    eventually(lambda: os.path.exists('hang.seen'))
+def is_applied_before(lab, names):
+    """The hanging replica stores two commits, and may then go on up to those files."""
+    eventually(lambda: lab.databases('b')['with_problem'] == 4)
     applied = beside(lambda: insert(lab.waiting('a/x.db', 'applied:1'), 1))
-    shows('a/x.db', 1), insert(lab.waiting('a/x.db'), 2), hang_at(name), applied.result()
+    shows('a/x.db', 1), insert(lab.waiting('a/x.db'), 2), hang_at(names), applied.result()
     assert 1 in values('b/x.db')
     os.remove('hang'), become_equal('a', 'b')
 
@@ -123,17 +123,17 @@ def is_applied_before(lab, name):
 def a_replica_applies_commits_before_a_crowd_of_new_files(lab):
     with lab.failing_disk(OWN_WRITES_HANG='hang'):
         create('a/x.db'), lab.cluster()
-    hang_at('0.db'), arrive(crowd('new', ballast=20000)), eventually(lambda: lab.databases('a')['found'] >= CROWD)
-    is_applied_before(lab, '1500.db')
+    hang_at('100?.db'), arrive(crowd('new', ballast=20000)), eventually(lambda: lab.databases('a')['found'] >= CROWD)
+    is_applied_before(lab, '150?.db')
 
 
 @case
 def a_replica_applies_commits_while_it_compares_a_crowd(lab):
-    crowd('a'), create('a/x.db'), lab.cluster(), lab.stop('b'), hang_at('1999.db')
-    [os.remove('b/' + name) for name in ('.group-tanist/ledger', '1999.db', '998.db')]
+    crowd('a'), create('a/x.db'), lab.cluster(), lab.stop('b'), hang_at('199?.db')
+    [os.remove(path) for path in ('b/.group-tanist/ledger', *glob.glob('b/199?.db'), *glob.glob('b/99?.db'))]
     with lab.failing_disk(OWN_WRITES_HANG='hang'):
         lab.start('b')
-    is_applied_before(lab, '998.db')
+    is_applied_before(lab, '99?.db')
 
 
 @case

@@ -14,8 +14,8 @@ def a_missing_directory_holds_no_other_deletion_back(lab):
     assert len(glob.glob('b/eu/*.db')) == 20
 
 
-def problem_of(lab, name):
-    return ''.join(one['problem'] for one in lab.databases('a')['problems'] if one['name'] == name)
+def problem_of(lab, name, node='a'):
+    return ''.join(one['problem'] for one in lab.databases(node)['problems'] if one['name'] == name)
 
 
 @contextlib.contextmanager

@@ -8,6 +8,7 @@
 //   $TANIST_WRITES_HANG and $TANIST_REMOVALS_HANG do the same for pwrite64 and remove.
 //   SQLite calls pwrite64. $TANIST_OWN_WRITES_HANG is for pwrite, which Tanist calls.
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
+//   With $TANIST_OWN_READS_HANG a pread waits.
 //   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
 //   With $TANIST_SYNCS_FAIL that fdatasync fails.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
@@ -128,6 +129,7 @@ extern "C" ssize_t pread64(int fd, void* out, size_t count, off_t offset) {
 
 extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
     const std::string path = path_of(fd);
+    while (is_ordered("TANIST_OWN_READS_HANG", path)) ::usleep(1000);
     if (is_ordered("TANIST_READS_FAIL", path) || is_chosen("read:" + path)) return fail();
     constexpr size_t kIndexHeadersBytes = 96;
     if (count <= kIndexHeadersBytes || !is_ordered("TANIST_READS_TEAR", path))

@@ -1,3 +1,5 @@
+// This folder has the threads that work beside packer and unpacker.
+//
 // Work on a thread of its own, for a caller that can go on without it.
 #pragma once
 

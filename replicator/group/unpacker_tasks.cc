@@ -1,0 +1,354 @@
+// The tasks of the unpacker: everything that reads or writes a database of the group.
+#include <algorithm>
+
+#include "replicator/group/unpacker.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint32_t kCompareStepBytes = 1u << 20;
+constexpr Nanos kCloseAfter = 2s;
+// A connection costs as much as several writes without one. It pays only if commits come often.
+constexpr Nanos kBusyWithin = 1s;
+constexpr Nanos kTaskPatience = 20ms;
+constexpr Nanos kOverdueIsProblemAfter = 5s;
+constexpr size_t kLongUpdatesMax = 2;  // so that one huge file holds up no other large change
+// If a whole disk hangs, each of its files would keep a thread. Other directories get the rest.
+constexpr size_t kOverdueInDirectoryMax = 4;
+constexpr size_t kOverdueMax = 8;
+constexpr size_t kDeletionsAtOnce = 32;
+
+// A view is refused while a reader is in the middle of its open.
+bool proves_nothing(const Error& error) {
+    return error.code == Errc::busy || error.code == Errc::refused ||
+           error.code == Errc::not_found || lacks_descriptors(error);
+}
+
+bool is_slow_to_close(const FileCopy& copy) {
+    return copy.wal_backlog_bytes() > limits::kLargeFileBytes;
+}
+
+// FileCopy::update(), whose errors get a remedy. `closes`: too many files are open.
+Result<bool> update_copy(FileCopy& copy, Pack& pack, uint64_t bytes_max, bool closes) {
+    const Result<bool> done = copy.update(pack, bytes_max);
+    if (done) {
+        if (*done && closes && !is_slow_to_close(copy)) copy.close();
+        return done;
+    }
+    Error failure = done.error();
+    if (pack.failed()) {
+        if (is_damage(failure)) failure.message += "; run tanist resync on the primary";
+    } else if (failure.is_bad_read) {
+        failure.message += "; if that lasts, move the file away: it comes back from the pack";
+    }
+    return failure;
+}
+
+// Runs beside the rounds, so it needs its own connection to the pack.
+Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCopy& copy,
+                              Nanos for_readers, bool closes) {
+    copy.write_back(UINT64_MAX);
+    if (copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
+    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
+    TANIST_TRY(pack->begin_read());
+    return update_copy(copy, *pack, UINT64_MAX, closes);
+}
+
+// Returns what is known of the file under its new name. Nothing: it was not renamed. A reader's
+// WAL would stay under the old name.
+std::optional<KnownFile> rename_at_rest(const Layout& layout, const Pack::Change& change,
+                                        KnownFile known) {
+    const std::string from = layout.path_of(change.old_name);
+    const std::string to = layout.path_of(change.name);
+    if (!is_at_rest(from, known.place) || !make_parents(layout.root(), change.name) ||
+        path_exists(to + "-wal") || !rename_to_new(from, to))
+        return std::nullopt;
+    if (const Result<FileStamp> stamp = stamp_of(to)) known.place.stamp = *stamp;
+    note(NoteLevel::info, "database renamed", {{"name", change.name}, {"from", change.old_name}});
+    return known;
+}
+
+}  // namespace
+
+// -- threads
+
+bool Unpacker::may_begin(const std::string& name) const {
+    if (long_work_.empty()) return true;
+    if (const auto behind = behind_.find(name);
+        behind != behind_.end() && behind->second.has_thread)
+        return false;
+    size_t overdue = 0;
+    size_t in_directory = 0;
+    for (const LongWork& work : long_work_) {
+        if (!work.overdue_since) continue;
+        ++overdue;
+        in_directory += directory_part(work.names[0]) == directory_part(name);
+    }
+    return overdue < kOverdueMax && in_directory < kOverdueInDirectoryMax;
+}
+
+size_t Unpacker::free_threads() const {
+    const size_t used =
+        std::ranges::count_if(long_work_, [](const LongWork& one) { return !one.overdue_since; });
+    return kLongUpdatesMax - std::min(used, kLongUpdatesMax);
+}
+
+// The tasks that have not begun by `until` are dropped.
+bool Unpacker::run(std::vector<Task> tasks, Instant until) {
+    std::vector<Worker::Call> calls;
+    for (Task& task : tasks) calls.push_back(std::move(task.call));
+    Worker::Outcome outcome =
+        worker_.run(std::move(calls), until, does_all() ? Nanos::max() : kTaskPatience);
+    for (const Worker::Then& then : outcome.ended) then();
+    if (!outcome.overdue.valid()) return true;
+    add_long_work(std::move(tasks[outcome.ended.size()].names), std::move(outcome.overdue),
+                  boot_now());
+    return false;
+}
+
+void Unpacker::add_long_work(std::vector<std::string> names, std::future<Worker::Then> then,
+                             std::optional<Instant> overdue_since) {
+    for (const std::string& name : names) touch(name).has_thread = true;
+    long_work_.push_back({seen_, std::move(names), std::move(then), overdue_since});
+}
+
+void Unpacker::end_long_work(Wait wait) {
+    long_work_.remove_if([&](LongWork& work) {
+        const std::string& first = work.names[0];
+        const bool hangs =
+            work.overdue_since && boot_now() - *work.overdue_since >= kOverdueIsProblemAfter;
+        if (wait == Wait::no && is_running(work.then)) {
+            if (hangs) {
+                ledger_.set_problem(
+                    first, Error{Errc::busy, "a read or write of " + layout_.path_of(first) +
+                                                 " hangs; look at its disk"});
+            }
+            return false;
+        }
+        const Worker::Then then = work.then.get();
+        if (hangs) ledger_.set_problem(first, ok_status());
+        for (const std::string& name : work.names) behind_.at(name).has_thread = false;
+        then();
+        for (const std::string& name : work.names) {
+            if (behind_.contains(name)) continue;
+            Behind& again = touch(name);  // the pack may have gone on
+            again.shown = work.began;
+            again.has_commits = true;
+        }
+        return true;
+    });
+}
+
+// -- updating
+
+// A new copy joins `open_` only after its task, which may never begin.
+std::shared_ptr<FileCopy> Unpacker::copy_of(const std::string& name) {
+    if (const auto open = open_.find(name); open != open_.end()) return open->second.copy;
+    return std::make_shared<FileCopy>(api_, layout_, name, ledger_.get(name), is_doubted(name));
+}
+
+Status Unpacker::update(const std::vector<std::string>& names, Instant until) {
+    std::vector<Task> tasks;
+    size_t open_at_most = open_.size();
+    for (const std::string& name : names)
+        tasks.push_back(update_task(name, open_.contains(name) ? open_.size() : ++open_at_most));
+    return renew_pack(!run(std::move(tasks), until));
+}
+
+// `open_files` includes this one.
+Unpacker::Task Unpacker::update_task(const std::string& name, size_t open_files) {
+    std::shared_ptr<FileCopy> copy = copy_of(name);
+    const Nanos unchanged_for(file_clock_ns() - copy->known().place.stamp.changed_ns);
+    if (open_files > open_most_ || unchanged_for > kBusyWithin) copy->avoid_connection();
+    return {{name},
+            [this, name, copy, pack = pack_, bytes_max = bytes_max_, for_readers = for_readers_,
+             closes = open_files > open_max_]() -> Worker::Then {
+                if (pack->failed()) return [] {};
+                if (bytes_max != UINT64_MAX && copy->waits_for_readers(for_readers, bytes_max)) {
+                    return [this, name] {
+                        take_from_backlog(name);
+                        Behind& behind = touch(name);
+                        behind.waits_for_readers = true;
+                        behind.due = boot_now() + RestartWait::kPollEvery;
+                    };
+                }
+                return [this, name, copy, done = update_copy(*copy, *pack, bytes_max, closes)] {
+                    updated(name, copy, done);
+                };
+            }};
+}
+
+void Unpacker::updated(const std::string& name, std::shared_ptr<FileCopy> copy,
+                       const Result<bool>& outcome) {
+    take_from_backlog(name);
+    Behind& behind = touch(name);
+    behind.waits_for_readers = false;
+    ledger_.set(name, copy->known());
+    if (copy->known().has_other_writer && control_.notice(Topic::other_writer).empty()) {
+        control_.set_notice(
+            Topic::other_writer,
+            "another program has checkpointed or written " + name +
+                ", so its commits apply more slowly; stop that, and restart this daemon");
+    }
+    if (!copy->is_doubted()) doubted_.erase(name);
+    const Instant now = boot_now();
+    if (!outcome) {
+        if (behind.failing_since.ns == 0) behind.failing_since = now;
+        behind.due = now + std::clamp<Nanos>((now - behind.failing_since) / 8, 1ms, 1s);
+        failure_ = outcome.error();
+        if (now - behind.failing_since >= kLockedFilePatience) ledger_.set_problem(name, failure_);
+    } else if (!*outcome) {
+        behind.is_long = true;
+        behind.due = now;  // files that have waited longer get a thread first
+    } else {
+        behind_.erase(name);
+        ledger_.set_problem(name, ok_status());
+    }
+    if (outcome && *outcome && !copy->is_open())
+        open_.erase(name);
+    else
+        open_[name] = {std::move(copy), now};
+}
+
+// A deletion only waits for one sync, and each round looks at all files that are behind. So the
+// deletions of neighbours share a thread.
+std::vector<std::string> Unpacker::batch_from(const std::string& name) {
+    std::vector<std::string> names;
+    for (auto next = behind_.find(name); next != behind_.end() && names.size() < kDeletionsAtOnce;
+         ++next) {
+        const Behind& behind = next->second;
+        if (!behind.is_long || !may_begin(next->first) || behind.failing_since.ns != 0) break;
+        const auto packed = pack_->find(next->first);
+        if (!packed) failure_ = packed.error();  // for renew_pack()
+        if (!packed || *packed) break;
+        names.push_back(next->first);
+    }
+    return names.empty() ? std::vector{name} : names;
+}
+
+void Unpacker::begin_long_update(std::vector<std::string> names) {
+    std::vector<std::shared_ptr<FileCopy>> copies;
+    for (const std::string& name : names) copies.push_back(copy_of(name));
+    auto then = run_in_background([this, names, copies, for_readers = for_readers_,
+                                   closes = open_.size() > open_max_]() -> Worker::Then {
+        std::vector<Result<bool>> done;
+        const Instant end = boot_now() + kUnpackLongest;
+        for (const auto& copy : copies) {
+            done.push_back(update_at_length(api_, layout_, *copy, for_readers, closes));
+            if (boot_now() >= end) break;  // a new database may need one of these names
+        }
+        return [this, names, copies, done] {
+            for (size_t i = 0; i < done.size(); ++i) updated(names[i], copies[i], done[i]);
+        };
+    });
+    if (!then.valid()) return updated(names[0], copies[0], needs_thread(names[0]));
+    add_long_work(std::move(names), std::move(then), std::nullopt);
+}
+
+// -- comparing
+
+// A whole file at once would hold its commits back. A file that is behind, locked or missing keeps
+// its last result until a later turn.
+Status Unpacker::compare_step() {
+    const std::string name = comparison_.turn().name;
+    const uint32_t done = comparison_.turn().pages;
+    const auto packed = TANIST_TRY(pack_->find(name));
+    if (!packed || done >= packed->pages) {
+        differing_.erase(name);
+        comparison_.finish();
+        return ok_status();
+    }
+    if (packed->tag != ledger_.get(name).tag || behind_.contains(name) || !may_begin(name)) {
+        comparison_.postpone({Errc::busy, name + " is not up to date"});
+        return ok_status();
+    }
+    PageList pages;
+    add_range(pages, done, std::min(done + kCompareStepBytes / packed->page_bytes, packed->pages));
+    const auto compare = [this, copy = copy_of(name), pack = pack_, file = *packed,
+                          pages]() -> Worker::Then {
+        const Result<bool> is_equal = copy->has_pages(*pack, file, pages);
+        return [this, last = pages.back(), is_equal, failed = pack->failed()] {
+            compared(last, is_equal, failed);
+        };
+    };
+    compares_ = true;
+    return renew_pack(!run({{{name}, compare}}, {}));
+}
+
+void Unpacker::compared(uint32_t pages, const Result<bool>& is_equal, bool pack_failed) {
+    compares_ = false;
+    const std::string name = comparison_.turn().name;
+    if (is_equal && *is_equal) {
+        comparison_.advance(pages);
+    } else if (!is_equal && (pack_failed || proves_nothing(is_equal.error()))) {
+        comparison_.postpone(is_equal.error());  // the primary compares the pack itself
+        if (pack_failed) failure_ = is_equal.error();
+        // A read-only reader that closes last leaves a WAL, which only an update recovers.
+        if (!pack_failed && !open_.contains(name)) next_backlog_.insert(name);
+    } else {
+        if (differing_.insert(name).second)
+            note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
+        comparison_.finish();
+    }
+}
+
+// -- renaming and closing
+
+// This only spares a copy: an update makes both names equal to the pack in any case.
+void Unpacker::rename(const Pack::Change& change) {
+    const Behind& old = touch(change.old_name);
+    if (old.is_long || doubted_.contains(change.old_name) || old.failing_since.ns != 0 ||
+        open_.contains(change.name) || !may_begin(change.old_name) || !may_begin(change.name))
+        return;
+    const std::shared_ptr<FileCopy> copy = copy_of(change.old_name);
+    if (is_slow_to_close(*copy)) return;
+    const auto move = [this, change, copy]() -> Worker::Then {
+        copy->close();
+        return [this, change, copy, moved = rename_at_rest(layout_, change, copy->known())] {
+            forget(change.old_name, *copy);
+            if (!moved) return;
+            ledger_.set(change.name, *moved);
+            ledger_.set(change.old_name, {});
+        };
+    };
+    run({{{change.old_name, change.name}, move}}, {});
+}
+
+void Unpacker::forget(const std::string& name, const FileCopy& closed) {
+    ledger_.set(name, closed.known());
+    open_.erase(name);
+}
+
+void Unpacker::close_all() {
+    for (const auto& [name, open] : std::exchange(open_, {})) {
+        open.copy->close();
+        ledger_.set(name, open.copy->known());
+    }
+}
+
+void Unpacker::close_idle() {
+    const Instant now = boot_now();
+    std::vector<Task> tasks;
+    for (const auto& [name, open] : open_) {
+        if (now - open.used < kCloseAfter || behind_.contains(name) || !may_begin(name)) continue;
+        tasks.push_back({{name}, [this, name = name, copy = open.copy]() -> Worker::Then {
+                             if (copy->write_back(limits::kLargeFileBytes)) {
+                                 copy->close();
+                                 return [this, name, copy] { forget(name, *copy); };
+                             }
+                             return [this, name, copy] {
+                                 open_.at(name).used = boot_now();
+                                 if (copy->has_long_write_back(limits::kLargeFileBytes))
+                                     touch(name);
+                             };
+                         }});
+        if (tasks.size() == kTasksAtOnce) break;
+    }
+    const bool has_more = !tasks.empty();
+    run(std::move(tasks), now + kChoreLongest);
+    close_due_ = boot_now() + (has_more ? kChoreLongest : 1s);
+}
+
+}  // namespace tanist

@@ -1,0 +1,98 @@
+"""A read or write of one database hangs on a replica, and the other databases go on."""
+from bad_block_cases import spoil
+from fairness_cases import problem_of
+from groups import *
+
+FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
+
+
+def set_up(lab, hanging):
+    """Returns a writer of y.db. That kind of call hangs while the link `hang` names a file."""
+    create('a/x.db'), create('a/y.db')
+    with lab.failing_disk(**{hanging: 'hang'}):
+        lab.cluster()
+    return lab.waiting('a/y.db')
+
+
+def keep_open(db):
+    eventually(lambda: insert(db, 0) or db.execute('DELETE FROM t') and os.path.exists('b/y.db-shm'))
+
+
+def others_go_on(lab):
+    eventually(lambda: os.path.exists('hang.seen')), insert(lab.waiting('a/x.db', 'applied:1'), 1)
+    assert values('b/x.db') == [1]
+
+
+def hang_in_closed_file(lab):
+    db = set_up(lab, 'OWN_WRITES_HANG')
+    eventually(lambda: time.time() - os.path.getctime('b/y.db') > 1.1)  # it counts as idle
+    os.symlink('b/y.db', 'hang'), insert(db, 1), others_go_on(lab)
+    return db
+
+
+@case
+def a_hanging_write_of_a_closed_file_holds_up_no_other(lab):
+    insert(hang_in_closed_file(lab), 2), os.remove('hang'), shows('b/y.db', 1, 2)
+
+
+@case
+def a_hanging_write_of_a_wal_holds_up_no_other(lab):
+    keep_open(db := set_up(lab, 'WRITES_HANG')), os.symlink('b/y.db-wal', 'hang'), insert(db, 1), others_go_on(lab)
+    insert(db, 2), os.remove('hang'), shows('b/y.db', 1, 2)
+
+
+@case
+def a_hanging_close_holds_up_no_other(lab):
+    keep_open(db := set_up(lab, 'WRITES_HANG')), os.symlink('b/y.db', 'hang'), insert(db, 1), others_go_on(lab)
+    insert(db, 2), os.remove('hang'), shows('b/y.db', 1, 2)
+
+
+@case
+def a_hanging_rename_holds_up_no_other(lab):
+    keep_open(db := set_up(lab, 'WRITES_HANG')), os.symlink('b/y.db', 'hang'), insert(db, 1), db.close()
+    os.rename('a/y.db', 'a/z.db'), others_go_on(lab), insert(lab.waiting('a/z.db'), 2), create('a/y.db', 7)
+    os.remove('hang'), shows('b/z.db', 1, 2), shows('b/y.db', 7)
+
+
+@case
+def a_hanging_comparison_holds_up_no_other_and_its_result_counts(lab):
+    with lab.failing_disk(BAD_BLOCK='bad'):
+        set_up(lab, 'OWN_READS_HANG')
+    os.symlink('b/y.db', 'hang'), lab.must('verify', 'a'), others_go_on(lab), spoil('b/y.db', 8192)
+    os.remove('hang'), eventually(lambda: 'differs from the pack name=y.db' in open('b.log').read())
+
+
+@case
+def a_hanging_write_is_named_and_its_commit_is_not_applied(lab):
+    hang_in_closed_file(lab), eventually(lambda: 'hangs; look at its disk' in problem_of(lab, 'y.db', 'b'))
+    assert failure(lab.waiting('a/y.db', 'applied:1', '200ms'), 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+    os.remove('hang'), shows('b/y.db', 1, 2), eventually(lambda: not lab.databases('b')['problems'])
+
+
+@case
+def a_promotion_after_a_hanging_write_has_the_later_commits_of_that_file(lab):
+    insert(hang_in_closed_file(lab), 2), (promoted := beside(lab.fail_over))
+    eventually(lambda: 'a' not in lab.nodes), os.remove('hang'), promoted.result(), insert(lab.connect('b/y.db'), 3)
+    assert values('b/y.db') == [1, 2, 3]
+
+
+@contextlib.contextmanager
+def frozen_disk(path):
+    fcntl.ioctl(root := os.open(path, os.O_RDONLY), FIFREEZE)
+    try:
+        yield
+    finally:
+        fcntl.ioctl(root, FITHAW), os.close(root)
+
+
+@case
+def a_frozen_disk_takes_few_threads_and_holds_up_no_other_directory(lab):
+    os.mkdir('a/eu'), os.mkdir('b'), create('a/x.db'), [create(f'a/eu/{number}.db') for number in range(30)]
+    subprocess.run(['/sbin/mkfs.ext4', '-q', 'eu.disk', '64M'], stdout=subprocess.DEVNULL), lab.mount('b/eu', '-o', 'loop', 'eu.disk')
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.start('b'), lab.add('a', 'b'), lab.start('a'), lab.streams('a')
+    eventually(lambda: all(time.time() - os.path.getctime(path) > 1.1 for path in glob.glob('b/eu/*.db')))
+    with frozen_disk('b/eu'):
+        [insert(lab.waiting(f'a/eu/{number}.db'), 1) for number in range(30)], insert(lab.waiting('a/x.db', 'applied:1'), 1)
+        eventually(lambda: lab.databases('b')['with_problem'] == 4), insert(lab.waiting('a/x.db', 'applied:1'), 2)
+        assert lab.databases('b')['with_problem'] == 4 and values('b/x.db') == [1, 2]
+    become_equal('a', 'b')
