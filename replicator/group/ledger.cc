@@ -149,6 +149,12 @@ std::vector<std::string> Ledger::names_of(int64_t identity) const {
     return names;
 }
 
+NameSet Ledger::names() const {
+    NameSet names;
+    for (const auto& [name, known] : files_) names.insert(name);
+    return names;
+}
+
 void Ledger::distrust(const std::string& name) {
     KnownFile known = get(name);
     known.tag = tag_of_earlier_boot(known.tag);

@@ -61,6 +61,7 @@ class Ledger {
     // invalid: the file has a node of its own, or is a hard link to a database of the group.
     Status refuse_if_served(const std::string& name) const;
     std::vector<std::string> names_of(int64_t identity) const;  // see FileStamp::identity()
+    NameSet names() const;
     size_t size() const { return files_.size(); }
     const std::unordered_map<std::string, KnownFile>& files() const { return files_; }
     // `name` begins with a dot if the problem is not that of one database.

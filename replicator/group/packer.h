@@ -50,8 +50,8 @@ class Packer {
     // True: the thread is late, so the files may have commits that `pending` does not count.
     bool is_overdue() const;
     // Begins to compare every page of every file with the pack. It takes a tenth of the packer's
-    // time. Each file that differs is added to Layout::differing().
-    void compare_all() { comparison_is_asked_.store(true); }
+    // time. Each file that differs is added to Layout::differing(). The next daemon continues.
+    void compare_all();
     // refused: a database may have commits that the packer cannot take.
     Status may_drain();
     // Makes writers wait until resume(), and packs what they have committed. busy: some file took
@@ -145,6 +145,7 @@ class Packer {
     Status refuse_unpacked_commits();
     Status take_backlog();
     void compare_stamps();
+    void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
     void compare_step(Pack& pack);
     Result<Compared> compare_range(Pack& pack, const std::string& name, uint32_t& done);
@@ -183,7 +184,6 @@ class Packer {
     std::atomic<bool> leads_{false};             // the files are the truth
     std::atomic<Instant> awake_from_{started_};  // the end of the thread's present or last wait
     std::atomic<int> callers_{0};                // they wait for the mutex
-    std::atomic<bool> comparison_is_asked_{false};
 
     std::mutex mutex_;  // guards the rest
     DirectoryWatch watch_;
@@ -228,7 +228,7 @@ class Packer {
         UsersOfRemovedWals found;
         Instant expires;
     } reader_search_;
-    ComparisonQueue comparison_{control_};
+    ComparisonQueue comparison_{layout_, control_};
     Instant comparison_due_;
     NameSet unrecorded_;  // they differ, and Layout::differing() lacks them
     std::thread thread_;

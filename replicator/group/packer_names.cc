@@ -184,7 +184,7 @@ Status Packer::take_backlog() {
 // not even report that such a link was made.
 void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
-    ledger_.set_problem(".compared", move_to_list(unrecorded_, layout_.differing()));
+    keep_comparison();
     if (!is_writable()) return;
     // A watch does not report the rename of a parent directory.
     for (const std::string& directory : watch_.patterns().directories()) {
@@ -204,11 +204,19 @@ void Packer::compare_stamps() {
     }
 }
 
+void Packer::compare_all() {
+    const auto lock = enter();
+    comparison_.add(ledger_.names());
+    keep_comparison();
+}
+
+void Packer::keep_comparison() {
+    ledger_.set_problem(".compared", move_to_list(unrecorded_, layout_.differing()));
+    if (unrecorded_.empty()) comparison_.keep();
+}
+
 // Runs between the rounds. It has its own connection, so that damage in the pack fails no round.
 Nanos Packer::compare_pages() {
-    if (comparison_is_asked_.exchange(false)) {
-        for (const auto& [name, known] : ledger_.files()) comparison_.add(name);
-    }
     if (!is_writable()) {
         comparison_.end_notice();
         return Nanos::max();

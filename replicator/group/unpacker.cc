@@ -39,12 +39,14 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
       ledger_(layout),
       follows_(stat_path(layout.follows()).ok()) {
     control_->group.files_lead.store(0);
+    comparison_.resume(ledger_.names());
 }
 
 Unpacker::~Unpacker() {
     end_long_work(Wait::yes);
     close_all();
     ledger_.save();
+    if (differing_ == differing_saved_) comparison_.keep();
 }
 
 Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait) {
@@ -89,8 +91,10 @@ Nanos Unpacker::until_due() const {
 }
 
 void Unpacker::compare_all() {
-    for (const auto& [name, known] : ledger_.files()) comparison_.add(name);
-    for (const std::string& name : differing_) comparison_.add(name);  // it may have been deleted
+    NameSet names = ledger_.names();
+    names.insert(differing_.begin(), differing_.end());  // they may have been deleted
+    comparison_.add(std::move(names));
+    if (differing_ == differing_saved_) comparison_.keep();
 }
 
 // While a difference is known, an operator may be waiting for its end. So there are no pauses then.
@@ -109,6 +113,7 @@ void Unpacker::save_differing() {
     Status saved =
         differing_ == differing_saved_ ? ok_status() : write_names(layout_.differing(), differing_);
     if (saved) differing_saved_ = differing_;
+    if (saved) comparison_.keep_when_due();
     ledger_.set_problem(".compared", saved);
 }
 

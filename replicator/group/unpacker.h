@@ -124,7 +124,7 @@ class Unpacker {
     std::set<std::string> backlog_;     // to check when there is time
     std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
     std::set<std::string> next_backlog_;
-    ComparisonQueue comparison_{control_};
+    ComparisonQueue comparison_{layout_, control_};
     Instant comparison_due_;
     bool compares_ = false;  // a step of the comparison is running
     NameSet differing_;

@@ -59,6 +59,7 @@
 //   follows       the pack is the truth, not the files      group/unpacker.h
 //   doubted       replica: files that must be saved first   group/unpacker.h
 //   differing     files that a replica found to differ      group/unpacker.h
+//   comparing     the files that are still to compare       group/comparison/
 //   behind        primary: files that still follow the pack group/unpacker.h
 //   directories   primary: the identity of each directory   group/packer.h
 //   unsaved       primary: lost states that await a copy    group/packer.h
@@ -141,6 +142,7 @@ struct Layout {
     std::string problems() const { return directory + "/problems"; }
     std::string follows() const { return directory + "/follows"; }
     std::string differing() const { return directory + "/differing"; }
+    std::string comparing() const { return directory + "/comparing"; }
     std::string doubted() const { return directory + "/doubted"; }
     std::string behind() const { return directory + "/behind"; }
     std::string directories() const { return directory + "/directories"; }

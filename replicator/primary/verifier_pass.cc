@@ -35,9 +35,10 @@ Nanos Verifier::step_of_pass() {
     if (!schedule_->next_part(available, boot_now()) && is_in_pass_.exchange(false))
         return kLookForReplicas;
     if (!members.empty() && schedule_->until_pass(file_clock_ns()) == Nanos(0)) {
+        // Once the schedule is kept, no later engine asks the packer again.
+        if (packer_ != nullptr) packer_->compare_all();
         schedule_->begin_pass(members, file_clock_ns());
         keep_schedule();
-        if (packer_ != nullptr) packer_->compare_all();
     }
     const Instant began = boot_now();
     const auto part = schedule_->next_part(available, began);

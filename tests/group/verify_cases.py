@@ -224,7 +224,11 @@ def a_reader_in_the_middle_of_its_open_makes_no_file_of_a_replica_differ(lab):
     assert 'differs from the pack name=x.db' not in open('b.log').read()
 
 
-def is_compared_after_its_lock(lab, node, begin_comparison):
+def begin_pass_of_group(lab):
+    lab.stop('a'), os.utime('a/.group-tanist/identity', (time.time() - 25 * 3600,) * 2), lab.start('a')
+
+
+def is_compared_after_its_lock(lab, node, begin_comparison, meanwhile=lambda: None):
     """The file has a bad block, so its comparison shows."""
     notice = lambda: lab.must('status', node)['notice']
     create(A, megabytes=1), lab.cluster(), become_equal('a', 'b')
@@ -232,7 +236,7 @@ def is_compared_after_its_lock(lab, node, begin_comparison):
     with open(node + '/x.db', 'rb') as file:
         fcntl.lockf(file, fcntl.LOCK_SH, 510, 0x40000002), begin_comparison()
         eventually(lambda: 'x.db is not compared' in notice())
-        spoil(node + '/x.db', 409600)
+        meanwhile(), spoil(node + '/x.db', 409600)
     eventually(lambda: 'x.db differ' in lab.problems(node) and not notice())
 
 
@@ -245,9 +249,21 @@ def a_locked_file_of_a_replica_is_named_and_compared_later(lab):
 @case
 @with_bad_blocks
 def a_locked_file_of_a_primary_is_named_and_compared_later(lab):
-    def begin_pass():
-        lab.stop('a'), os.utime('a/.group-tanist/identity', (time.time() - 25 * 3600,) * 2), lab.start('a')
-    is_compared_after_its_lock(lab, 'a', begin_pass)
+    is_compared_after_its_lock(lab, 'a', lambda: begin_pass_of_group(lab))
+
+
+@case
+@with_bad_blocks
+def a_replica_compares_its_remaining_files_after_a_restart(lab):
+    is_compared_after_its_lock(lab, 'b', lambda: lab.must('verify', 'a'), lambda: (lab.stop('b'), lab.start('b')))
+    eventually(lambda: not os.path.exists('b/.group-tanist/comparing'))
+
+
+@case
+@with_bad_blocks
+def a_primary_compares_its_remaining_files_after_a_kill(lab):
+    is_compared_after_its_lock(lab, 'a', lambda: begin_pass_of_group(lab), lambda: (lab.kill('a'), lab.start('a')))
+    eventually(lambda: not os.path.exists('a/.group-tanist/comparing'))
 
 
 @case

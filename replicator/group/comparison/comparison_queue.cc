@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/base/bytes.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -10,6 +11,9 @@ namespace {
 
 constexpr Nanos kCompareAgainLeast = 20ms;
 constexpr Nanos kCompareAgainMost = 10s;
+constexpr Nanos kBetweenWrites = 500ms;
+constexpr uint32_t kComparingMagic = 0x3143'4E54;  // "TNC1"
+constexpr uint64_t kComparingBytesMax = 1u << 30;
 
 }  // namespace
 
@@ -17,8 +21,86 @@ void ComparisonQueue::end_notice() {
     if (!std::exchange(reported_, {}).empty()) show();
 }
 
-void ComparisonQueue::add(const std::string& name) {
-    if (names_.insert(name).second) turns_.emplace(boot_now(), Turn{name});
+// If the kept queue is damaged, any file may be missing from it.
+void ComparisonQueue::resume(NameSet names) {
+    const Result<Bytes> bytes = read_file(layout_.comparing(), kComparingBytesMax);
+    if (!bytes && bytes.error().code == Errc::not_found) return;
+    const Result<NameSet> differing = read_names(layout_.differing());
+    if (differing) names.insert(differing->begin(), differing->end());
+    ByteReader in(bytes ? checked_content(*bytes) : ByteView());
+    if (!differing || in.u32() != kComparingMagic) return add(std::move(names));
+    const std::string first = in.text(limits::kNameBytesMax);
+    const std::string last = in.text(limits::kNameBytesMax);
+    while (in.ok() && in.left() > 0) {
+        Turn turn{.name = in.text(limits::kNameBytesMax), .pages = in.u32(), .has_begun = true};
+        // An earlier version may have found that difference since, in one of these pages.
+        if (differing->contains(turn.name)) turn.pages = 0;
+        if (names.erase(turn.name) != 0) turns_.emplace(boot_now(), std::move(turn));
+    }
+    std::erase_if(names, [&](const std::string& name) {
+        return first <= last ? name < first || name > last : name < first && name > last;
+    });
+    add_from(first, names);
+}
+
+void ComparisonQueue::add(NameSet names) {
+    std::string first;
+    for (const auto& [due, turn] : turns_) {
+        if (turn.has_begun) {
+            names.erase(turn.name);
+        } else {
+            names.insert(turn.name);
+            if (first.empty()) first = turn.name;
+        }
+    }
+    std::erase_if(turns_, [](const auto& one) { return !one.second.has_begun; });
+    add_from(first, names);
+}
+
+void ComparisonQueue::add_from(const std::string& first, const NameSet& names) {
+    std::vector<std::string> ordered(names.begin(), names.end());
+    std::ranges::rotate(ordered, std::ranges::lower_bound(ordered, first));
+    const Instant now = boot_now();
+    for (std::string& name : ordered) turns_.emplace(now, Turn{std::move(name)});
+    is_kept_ = false;
+}
+
+void ComparisonQueue::keep_when_due() {
+    if (!is_kept_ && boot_now() >= keep_due_) keep();
+}
+
+void ComparisonQueue::keep() {
+    if (is_kept_) return;
+    const Status written = write();
+    keep_due_ = boot_now() + kBetweenWrites;
+    is_kept_ = written.ok();
+    if (std::exchange(keeping_fails_, !written) || written) return;
+    note(NoteLevel::warning, "the progress of a comparison is not kept",
+         {{"reason", written.error().message}});
+}
+
+// Not synced, because commits wait for this thread. After a boot every file is read anyway.
+Status ComparisonQueue::write() const {
+    if (turns_.empty()) return remove_path(layout_.comparing());
+    std::string_view first, last;
+    for (const auto& [due, turn] : turns_) {
+        if (!turn.has_begun) last = turn.name;
+        if (first.empty()) first = last;
+    }
+    Bytes bytes;
+    ByteWriter out(bytes);
+    out.u32(kComparingMagic);
+    out.text(first);
+    out.text(last);
+    for (const auto& [due, turn] : turns_) {
+        if (!turn.has_begun) continue;
+        out.text(turn.name);
+        out.u32(turn.pages);
+    }
+    out.checksum();
+    File file = TANIST_TRY(File::open(layout_.comparing(), File::Mode::create));
+    TANIST_TRY(file.write_at(0, bytes));
+    return file.truncate(bytes.size());
 }
 
 Instant ComparisonQueue::due() const {
@@ -27,17 +109,19 @@ Instant ComparisonQueue::due() const {
 
 void ComparisonQueue::advance(uint32_t pages) {
     if (reported_.erase(turn().name) != 0) show();
-    turns_.begin()->second = {turn().name, pages};
+    turns_.begin()->second = {.name = turn().name, .pages = pages, .has_begun = true};
+    is_kept_ = false;
 }
 
 void ComparisonQueue::finish() {
     if (reported_.erase(turn().name) != 0) show();
-    names_.erase(turn().name);
     turns_.erase(turns_.begin());
+    is_kept_ = false;
 }
 
 void ComparisonQueue::postpone(const Error& why) {
     Turn later = std::move(turns_.extract(turns_.begin()).mapped());
+    if (!std::exchange(later.has_begun, true)) is_kept_ = false;
     if (++later.failures > kFailuresUnreported) {
         if (reported_.empty()) {
             note(NoteLevel::warning, "a database was not compared with the pack",

@@ -2,12 +2,18 @@
 //
 // The files that are still to compare. A file that cannot be compared now steps back, and is tried
 // again until that works. If that takes long, a notice names the file. One thread at a time.
+//
+// The files that have had no step yet wait in the order of their names, which wraps around. So two
+// names describe them all. Layout::comparing() keeps the queue for the next daemon, in any role:
+//   magic; the first and the last of those names, or "" twice;
+//   each other file's name and its compared pages as u32; hash64 of all that.
+// That file exists only while the queue has a turn.
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 
+#include "replicator/config/patterns.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -19,16 +25,23 @@ class ComparisonQueue {
         uint32_t pages = 0;  // that are compared
         int failures = 0;    // in a row
         Nanos pause{0};      // after the last of them
+        bool has_begun = false;
     };
     static constexpr int kFailuresUnreported = 30;  // they take about 5 s
 
-    // `control` must outlive this object.
-    explicit ComparisonQueue(Control& control) : control_(control) {}
+    // Both arguments must outlive this object.
+    ComparisonQueue(const Layout& layout, Control& control) : layout_(layout), control_(control) {}
     ComparisonQueue(const ComparisonQueue&) = delete;
     ~ComparisonQueue() { end_notice(); }
 
+    // Continues the queue of the last daemon, for those of its files that are among `names`.
+    void resume(NameSet names);
     // A file that waits already keeps its turn, so frequent verifications leave none out.
-    void add(const std::string& name);
+    void add(NameSet names);
+    // Both write Layout::comparing() if the queue has changed. The second one does that seldom.
+    // Requires: Layout::differing() has each difference so far, or a restart would lose it.
+    void keep();
+    void keep_when_due();
     Instant due() const;  // of the first turn; INT64_MAX: there is none
     void end_notice();    // until the next failure; for a caller that stops trying
 
@@ -39,12 +52,17 @@ class ComparisonQueue {
     void postpone(const Error& why);
 
   private:
+    void add_from(const std::string& first, const NameSet& names);
+    Status write() const;
     void show();
 
+    const Layout& layout_;
     Control& control_;
     std::multimap<Instant, Turn> turns_;
-    std::set<std::string> names_;                  // of `turns_`
     std::map<std::string, std::string> reported_;  // name and reason
+    bool is_kept_ = true;
+    bool keeping_fails_ = false;
+    Instant keep_due_;
 };
 
 }  // namespace tanist
