@@ -119,17 +119,13 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    if (is_untold(role_.verified(), target.endpoint)) {
-        if (!is_untold(verified_json(site_.layout), target.endpoint))
-            return refused(target.name +
-                           " differs from this node, and either may be damaged; first repair the "
-                           "disk that does not take " +
-                           site_.layout.verified() + ", and try again");
-        return refused(target.name +
-                       " differs from this node, and either may be damaged; first find the damaged "
-                       "side, as with PRAGMA integrity_check; if it is the replica, run tanist "
-                       "resync; if it is this node, remove " +
-                       site_.layout.verified());
+    if (is_untold(verified_json(site_.layout, site_.control), target.endpoint)) {
+        return refused(
+            target.name +
+            " differs from this node, and either may be damaged; first find the damaged "
+            "side, as with PRAGMA integrity_check; if it is the replica, run tanist "
+            "resync; if it is this node, mend any disk problem in its status, and remove " +
+            site_.layout.verified());
     }
     std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);
     if (waived_rule(site_.control, boot_now())) {

@@ -44,7 +44,11 @@ Verifier::Verifier(const SqliteApi& api, Layout layout, Nanos every, Send send, 
       send_(std::move(send)),
       log_(log),
       control_(control),
-      capture_(capture) {}
+      capture_(capture),
+      unkept_(unkept_result(layout_, control)) {
+    // An outdated result would count again after a removal of the file.
+    if (!unkept_) control_.set_unkept_result({});
+}
 
 void Verifier::stop() {
     orders_.close();
@@ -73,14 +77,14 @@ void Verifier::take(const std::string& endpoint, Lsn at, const SyncPages& differ
 void Verifier::run() {
     give_way(kShippingGivesWay);
     while (!orders_.closed()) {
-        const Nanos longest = unkept_.is_null() ? 1h : kWriteAgain;
+        const Nanos longest = unkept_ ? kWriteAgain : 1h;
         const Nanos left = std::clamp(step_due_ - boot_now(), Nanos(0), longest);
         for (const Order& order : orders_.wait(left)) {
             has_order_.store(true);
             order.answer(carry_out(order));
         }
         has_order_.store(false);
-        if (!unkept_.is_null() && write_result()) keep_schedule();
+        if (unkept_ && write_result()) keep_schedule();
         if (boot_now() < step_due_ || orders_.closed()) continue;
         const Nanos pause = step_of_pass();
         step_due_ = boot_now() + pause;
@@ -370,58 +374,41 @@ Status Verifier::take_log(Work& work) {
 
 // For the status. A replica that was not compared keeps the difference that was found before.
 void Verifier::keep_result(const Outcome& outcome) {
-    const Json before = last_result();
-    Json kept{{"unix_ns", unix_now_ns()},
-              {"position", to_string(outcome.at)},
-              {"replicas", Json::array()}};
-    uint64_t total = 0;
+    const Json before = verified_json(layout_, control_);
+    ComparisonResult result{.unix_ns = unix_now_ns(), .at = outcome.at, .replicas = {}};
     for (const Copy& copy : outcome.copies) {
         const bool compared = copy.why_not.empty();
         uint64_t pages = copy.differing.size();
         if (!compared) pages = std::max(pages, differing_pages_of(before, copy.endpoint));
-        total += pages;
-        kept["replicas"].push_back(
-            {{"endpoint", copy.endpoint}, {"compared", compared}, {"differing_pages", pages}});
         // A replica that has left during the comparison may have missed its verdict.
-        if (copy.differing.empty() ? pages != 0 && is_untold(before, copy.endpoint)
-                                   : outcome.is_untold || !compared)
-            kept["replicas"].back()["untold"] = true;
+        const bool untold = copy.differing.empty() ? pages != 0 && is_untold(before, copy.endpoint)
+                                                   : outcome.is_untold || !compared;
+        result.replicas.push_back({copy.endpoint, pages, compared, untold});
         if (copy.differing.empty()) continue;
         note(NoteLevel::error, "a replica's database differs",
              {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});
     }
-    kept["differing_pages"] = total;
-    {
-        const std::lock_guard lock(keeping_);
-        unkept_ = std::move(kept);
-    }
+    unkept_ = std::move(result);
     if (const Status written = write_result(); !written) {
         note(NoteLevel::warning, "the result of a comparison is not kept",
              {{"reason", written.error().message}});
     }
 }
 
-// The status reads the file, so a difference that the file lacks needs a problem of its own.
+// A boot would lose a difference that the file lacks, so that is a problem of its own.
 Status Verifier::write_result() {
-    Status written = replace_file(layout_.verified(), view_of(json_line(unkept_) + "\n"));
+    Status written = keep_verified(layout_, control_, *unkept_);
     std::string problem;
-    for (const Json& replica : at(unkept_, "replicas")) {
-        if (written || number(replica, "differing_pages") == 0 ||
-            !control_.peer_at(text(replica, "endpoint")))
+    for (const ComparisonResult::Replica& replica : unkept_->replicas) {
+        if (written || replica.differing_pages == 0 || !control_.peer_at(replica.endpoint))
             continue;
-        problem = "the database of " + text(replica, "endpoint") +
+        problem = "the database of " + replica.endpoint +
                   " differs from this one, and that result is not kept; make room for " +
                   layout_.verified() + ", or repair its disk";
     }
     control_.set_problem(Topic::comparison, problem);
-    const std::lock_guard lock(keeping_);
-    if (written) unkept_ = nullptr;
+    if (written) unkept_.reset();
     return written;
-}
-
-Json Verifier::last_result() const {
-    const std::lock_guard lock(keeping_);
-    return unkept_.is_null() ? verified_json(layout_) : unkept_;
 }
 
 std::string Verifier::report_of(const Outcome& whole, Nanos took) const {

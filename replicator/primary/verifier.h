@@ -12,7 +12,7 @@
 //
 // The file <db>-tanist/verified keeps a short form of the last report, for the status. Each
 // replica gets its own result, because a promotion needs it when this node is gone. If the file
-// cannot be written, the result counts all the same, and the write is repeated.
+// cannot be written, the control block has the result, and the write is repeated.
 //
 // An order gets a whole comparison at full speed. Without an order, the verifier makes slow passes
 // (pages/verify_schedule.h). Between the parts of a pass it needs neither the file nor the log.
@@ -66,8 +66,6 @@ class Verifier {
     void order(Order order);                                // any thread
     bool has_order() const { return has_order_.load(); }    // any thread
     bool is_in_pass() const { return is_in_pass_.load(); }  // any thread
-    // As verified_json(), but also if the file lacks that result. Any thread.
-    Json last_result() const;
     // A replica's answer. Ship thread.
     void take(const std::string& endpoint, Lsn at, const SyncPages& differing);
     // The state of a member has changed. Ship thread.
@@ -161,9 +159,8 @@ class Verifier {
     std::set<std::string> synced_;  // since this comparison began
     std::string repaired_;
     OpenAsk open_ask_;
-    SyncAsk sent_ask_;            // its message, for a replica that comes back
-    mutable std::mutex keeping_;  // guards the next field against other threads
-    Json unkept_;                 // the last result; null: the file has it
+    SyncAsk sent_ask_;                        // its message, for a replica that comes back
+    std::optional<ComparisonResult> unkept_;  // its write is repeated
     uint32_t asks_ = 0;
     std::atomic<bool> has_order_{false};
     std::atomic<bool> is_in_pass_{false};  // also in the pause between two parts

@@ -13,12 +13,16 @@ constexpr Nanos kLookAtClock = 1h;  // somebody may set it
 }  // namespace
 
 void Verifier::start(Packer* packer) {
-    // The status must not show a pass that nobody continues.
-    if (every_ == Nanos(0)) return static_cast<void>(remove_path(layout_.verifying()));
-    packer_ = packer;
-    const Result<FileStat> identity = stat_path(layout_.identity());  // a boot does not write it
-    schedule_.emplace(every_, verifying_json(layout_), identity ? identity->modified_ns : 0);
-    step_due_ = boot_now() + kLookForReplicas;
+    if (every_ == Nanos(0)) {
+        // The status must not show a pass that nobody continues.
+        static_cast<void>(remove_path(layout_.verifying()));
+        if (!control_.unkept_result()) return;  // nothing needs the thread yet
+    } else {
+        packer_ = packer;
+        const auto identity = stat_path(layout_.identity());  // a boot does not write it
+        schedule_.emplace(every_, verifying_json(layout_), identity ? identity->modified_ns : 0);
+        step_due_ = boot_now() + kLookForReplicas;
+    }
     if (const Status begun = begin(); !begun)
         note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
 }
@@ -59,7 +63,7 @@ Nanos Verifier::step_of_pass() {
 
 Status Verifier::compare_part(std::vector<Copy> copies, uint32_t first) {
     const Outcome part = TANIST_TRY(compare_pages(std::move(copies), first, Extent::part));
-    const Json before = last_result();
+    const Json before = verified_json(layout_, control_);
     std::vector<Copy> suspects;
     std::ranges::copy_if(part.copies, std::back_inserter(suspects), [&](const Copy& copy) {
         return !copy.differing.empty() ||
@@ -135,7 +139,7 @@ void Verifier::finish_pass(const Outcome& whole) {
 
 // The result is written first. If this engine ends without it, the next one repeats the comparison.
 void Verifier::keep_schedule() const {
-    if (!schedule_ || !unkept_.is_null()) return;
+    if (!schedule_ || unkept_) return;
     const std::string text = json_line(schedule_->to_json()) + "\n";
     if (const Status written = replace_file(layout_.verifying(), view_of(text)); !written) {
         note(NoteLevel::warning, "the progress of a comparison is not kept",

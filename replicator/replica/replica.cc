@@ -84,6 +84,7 @@ Status Replica::State::open(bool replace) {
     shared.control.reset_notices();
     shared.control.set_archive(ArchiveKind::store, {});
     shared.control.set_archive(ArchiveKind::command, {});
+    shared.control.set_unkept_result({});
     // When this node becomes primary again, it archives everything that its log has then.
     TANIST_TRY(remove_path(shared.layout.archived()));
     TANIST_TRY(remove_path(shared.layout.archived_earlier()));

@@ -102,6 +102,13 @@ uint64_t checksum_of_answer(const ControlBlock& block, uint32_t ticket, const Ke
     return hash64(bytes);
 }
 
+// ControlAck::compared has these fields, and a hash of the endpoint in its upper half.
+constexpr uint64_t kWasCompared = 1u << 31;
+constexpr uint64_t kIsUntold = 1u << 30;
+constexpr uint64_t kDifferingPagesMax = kIsUntold - 1;
+
+uint64_t hash_of_endpoint(const std::string& endpoint) { return hash64(view_of(endpoint)) >> 32; }
+
 }  // namespace
 
 Status Control::keep_answer(uint32_t ticket, Lsn lsn) const {
@@ -436,6 +443,48 @@ std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
                   Instant{get(slot.due_ns)}, get(slot.settings)};
     });
     return whole ? report : ArchiveReport();
+}
+
+void Control::set_unkept_result(const ComparisonResult& result) {
+    ControlUnkeptResult& slot = block_->unkept_result;
+    const size_t count = std::min(result.replicas.size(), limits::kMembersMax);
+    SequenceWriter writer(slot.sequence);
+    put(slot.replicas, static_cast<uint32_t>(count));
+    put(slot.unix_ns, result.unix_ns);
+    put(slot.file_ns, result.file_ns);
+    put(slot.epoch, result.at.epoch.value);
+    put(slot.lsn, result.at.lsn.value);
+    for (size_t i = 0; i < count; ++i) {
+        const ComparisonResult::Replica& one = result.replicas[i];
+        put(block_->ack[i].compared, hash_of_endpoint(one.endpoint) << 32 |
+                                         one.compared * kWasCompared | one.untold * kIsUntold |
+                                         std::min(one.differing_pages, kDifferingPagesMax));
+    }
+}
+
+std::optional<ComparisonResult> Control::unkept_result() const {
+    const ControlUnkeptResult& slot = block_->unkept_result;
+    if (get(slot.replicas) == 0) return {};
+    ComparisonResult result;
+    std::vector<uint64_t> words;
+    const bool whole = read_patiently(slot.sequence, kWriterRunsWithin, [&] {
+        const Position at{Epoch(get(slot.epoch)), Lsn(get(slot.lsn))};
+        result = {get(slot.unix_ns), get(slot.file_ns), at, {}};
+        words.resize(std::min<size_t>(get(slot.replicas), limits::kMembersMax));
+        for (size_t i = 0; i < words.size(); ++i) words[i] = get(block_->ack[i].compared);
+    });
+    if (!whole || words.empty()) return {};
+    for (size_t i = 0; i < std::min<size_t>(get(block_->peers), limits::kMembersMax); ++i) {
+        const std::string endpoint = peer(i).endpoint;
+        const auto word = std::ranges::find(words, hash_of_endpoint(endpoint),
+                                            [](uint64_t one) { return one >> 32; });
+        if (word == words.end()) continue;
+        result.replicas.push_back({.endpoint = endpoint,
+                                   .differing_pages = *word & kDifferingPagesMax,
+                                   .compared = (*word & kWasCompared) != 0,
+                                   .untold = (*word & kIsUntold) != 0});
+    }
+    return result;
 }
 
 LeaseGate lease_gate(const ControlBlock& block, Instant now) {

@@ -11,6 +11,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "replicator/base/late_files.h"
 #include "replicator/os/file.h"
@@ -28,6 +29,20 @@ struct ArchiveReport {
     std::string failing;    // why archiving fails now; "": it does not
     Instant due = {};       // when the archive became overdue; zero: it is not
     uint64_t settings = 0;  // archive_settings_hash() of the settings in force
+};
+
+// What a comparison of the replicas' databases has found.
+struct ComparisonResult {
+    struct Replica {
+        std::string endpoint;
+        uint64_t differing_pages = 0;
+        bool compared = false;
+        bool untold = false;  // it differs, and may not know that
+    };
+    int64_t unix_ns = 0;
+    int64_t file_ns = 0;  // when Layout::verified() got the result before this one; 0: it has none
+    Position at;
+    std::vector<Replica> replicas;
 };
 
 // A consistent copy of the capture group.
@@ -178,6 +193,10 @@ class Control {
     // Nothing: this kind of archive is not in use. One thread at a time sets each kind.
     void set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& report);
     std::optional<ArchiveReport> archive(ArchiveKind kind) const;
+    // A result that Layout::verified() lacks; see status/differences.h. It outlasts the engine, but
+    // no boot. The reader gets only the replicas that are among the peers.
+    void set_unkept_result(const ComparisonResult& result);  // without replicas: there is none
+    std::optional<ComparisonResult> unkept_result() const;
     // Requires: index < limits::kMembersMax. Does not change `peers`.
     void set_peer(size_t index, const PeerReport& report);  // engine
     // Empty if the engine does not finish writing the report within `patience`.

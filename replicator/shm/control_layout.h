@@ -56,7 +56,7 @@ struct ControlAck {
     std::atomic<uint64_t> received_lsn;
     std::atomic<uint64_t> durable_lsn;
     std::atomic<uint64_t> applied_lsn;
-    std::atomic<uint64_t> reserved;
+    std::atomic<uint64_t> compared;  // belongs to ControlUnkeptResult, not to this slot's replica
 };
 
 // The LSN of one commit. `change` is iChange after that commit.
@@ -168,6 +168,15 @@ struct ControlArchive {
     std::atomic<uint64_t> through, base, files, failures, lost, settings;
     std::atomic<int64_t> due_ns;
     std::atomic<uint8_t> failing[kArchiveTextBytes];
+};
+
+// A ComparisonResult, under a sequence word. The block has no room for a table of its replicas, so
+// each of those takes one ControlAck::compared.
+struct ControlUnkeptResult {
+    std::atomic<uint32_t> sequence;
+    std::atomic<uint32_t> replicas;  // 0: there is no such result
+    std::atomic<int64_t> unix_ns, file_ns;
+    std::atomic<uint64_t> epoch, lsn;
 };
 
 // A replica's database file as its daemon has left it. See replica/outside_writes.h.
@@ -350,7 +359,8 @@ struct ControlBlock {
     std::atomic<int64_t> store_stall_ns;  // replica: how long its log has taken no waiting record
     std::atomic<int64_t> apply_stall_ns;  // replica: the same for its database
     std::atomic<uint32_t> ship_pid;       // ship_beat_ns counts only if this is engine_pid
-    uint8_t reserved4[58];
+    ControlUnkeptResult unkept_result;
+    uint8_t reserved4[14];
     std::atomic<ReplicaCondition> replica_condition;
     std::atomic<uint32_t> peers;  // entries of peer[] in use
     std::atomic<uint32_t> problem_sequence;

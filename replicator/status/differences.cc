@@ -34,6 +34,23 @@ Json read_verifier_file(const std::string& path) {
     return text ? parse_json(as_text(*text)) : Json();
 }
 
+// The content of Layout::verified().
+Json json_of_result(const ComparisonResult& result) {
+    Json replicas = Json::array();
+    uint64_t total = 0;
+    for (const ComparisonResult::Replica& one : result.replicas) {
+        total += one.differing_pages;
+        replicas.push_back({{"endpoint", one.endpoint},
+                            {"compared", one.compared},
+                            {"differing_pages", one.differing_pages}});
+        if (one.untold) replicas.back()["untold"] = true;
+    }
+    return {{"unix_ns", result.unix_ns},
+            {"position", to_string(result.at)},
+            {"replicas", replicas},
+            {"differing_pages", total}};
+}
+
 }  // namespace
 
 Json verifying_json(const Layout& layout) { return read_verifier_file(layout.verifying()); }
@@ -50,8 +67,26 @@ Json unfinished_replicas(const Layout& layout, const Json& status) {
     return unfinished;
 }
 
-Json verified_json(const Layout& layout) {
-    Json json = read_verifier_file(layout.verified());
+Status keep_verified(const Layout& layout, Control& control, ComparisonResult result) {
+    const Result<FileStat> former = stat_path(layout.verified());
+    result.file_ns = former ? former->modified_ns : 0;
+    control.set_unkept_result(result);
+    TANIST_TRY(replace_file(layout.verified(), view_of(json_line(json_of_result(result)) + "\n")));
+    control.set_unkept_result({});
+    return ok_status();
+}
+
+// An earlier version writes later results to the file, and leaves the control block as it is.
+std::optional<ComparisonResult> unkept_result(const Layout& layout, const Control& control) {
+    std::optional<ComparisonResult> result = control.unkept_result();
+    if (!result) return {};
+    const Result<FileStat> file = stat_path(layout.verified());
+    return file && file->modified_ns != result->file_ns ? std::nullopt : result;
+}
+
+Json verified_json(const Layout& layout, const Control& control) {
+    const std::optional<ComparisonResult> unkept = unkept_result(layout, control);
+    Json json = unkept ? json_of_result(*unkept) : read_verifier_file(layout.verified());
     if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
     const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
     json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;

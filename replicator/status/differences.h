@@ -8,6 +8,7 @@
 #include "replicator/base/role.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/os/layout.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 
@@ -17,7 +18,12 @@ Json verifying_json(const Layout& layout);
 // Its entries for the replicas in a primary's status.
 Json unfinished_replicas(const Layout& layout, const Json& status);
 // The result of the last comparison of the replicas' databases. Null: there was none.
-Json verified_json(const Layout& layout);
+Json verified_json(const Layout& layout, const Control& control);
+// Makes `result` that last one, also if this call fails. The control block has the result until
+// Layout::verified() has it. Only the primary's verifier may call this.
+Status keep_verified(const Layout& layout, Control& control, ComparisonResult result);
+// The last result, if Layout::verified() still lacks it.
+std::optional<ComparisonResult> unkept_result(const Layout& layout, const Control& control);
 // The pages in which one replica differed then.
 uint64_t differing_pages_of(const Json& verified, const std::string& endpoint);
 // True if that replica differed, and may not know of it.

@@ -226,7 +226,7 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["commit_rule"] = commit_rule(control);
     json["data_at_risk"] = live ? data_at_risk(control, now) : Json();
     json["archive"] = live ? archive_json(control) : Json();
-    json["verified"] = verified_json(layout);
+    json["verified"] = verified_json(layout, control);
     json["commits"] = control->commits_captured.load();
     json["rebases"] = control->gaps.load();
     const std::optional<Nanos> bypassed = bypassed_ago(control);

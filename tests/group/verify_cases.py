@@ -97,10 +97,33 @@ def find_unkept_difference(lab):
 @case
 def a_difference_that_cannot_be_written_is_a_problem_and_prevents_a_switchover(lab):
     find_unkept_difference(lab)
-    assert 'first repair the disk' in str(lab.tanist('switchover', A, '--to', 'b'))
+    assert 'mend any disk problem' in str(lab.tanist('switchover', A, '--to', 'b'))
     assert 'may be damaged' in str(lab.tanist('switchover', A)) and 'b.sock differs' in lab.problems(A)
-    os.remove('fail'), ends_with(lab, differing_pages=1)
+    os.remove('fail'), eventually(lambda: os.path.exists(A + '-tanist/verified'))
     eventually(lambda: 'not kept' not in lab.problems(A) and next_pages(lab) == [])
+
+
+@case
+def a_difference_that_cannot_be_written_is_in_the_status(lab):
+    find_unkept_difference(lab), ends_with(lab, differing_pages=1, uncompared=0)
+    assert not os.path.exists(A + '-tanist/verified')
+
+
+@case
+def a_difference_that_cannot_be_written_prevents_a_switchover_after_a_restart(lab):
+    find_unkept_difference(lab), lab.kill('a')
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        start(lab, 'a', '--verify-every', 'off')
+    assert 'find the damaged side' in str(lab.tanist('switchover', A, '--to', 'b'))
+    os.remove('fail'), eventually(lambda: os.path.exists(A + '-tanist/verified'))
+
+
+@case
+def a_difference_that_cannot_be_written_yields_to_a_later_result_of_an_earlier_version(lab):
+    find_unkept_difference(lab), lab.kill('a')
+    pathlib.Path(A + '-tanist/verified').write_text('{"unix_ns": 1, "position": "7:7", "replicas": []}')
+    start(lab, 'a', '--verify-every', 'off'), ends_with(lab, position='7:7'), os.remove(A + '-tanist/verified')
+    assert not lab.must('status', A)['verified']
 
 
 @case
@@ -110,8 +133,9 @@ def a_difference_that_cannot_be_written_ends_with_its_member(lab):
 
 
 @case
-def a_difference_that_cannot_be_written_is_found_again_after_a_restart(lab):
-    find_unkept_difference(lab), lab.stop('a'), start(lab, 'a'), ends_with(lab, differing_pages=1)
+def a_difference_that_cannot_be_written_is_found_again_after_a_boot(lab):
+    find_unkept_difference(lab), lab.stop('a'), os.remove(A + '-tanist/control')
+    start(lab, 'a'), ends_with(lab, differing_pages=1)
 
 
 @case

@@ -4,7 +4,6 @@
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/os/notes.h"
-#include "replicator/primary/verifier.h"
 
 namespace tanist {
 
@@ -242,10 +241,6 @@ bool RunningRole::lost_sync() const {
     std::lock_guard lock(mutex_);
     return (running_.engine && running_.engine->lost_sync()) ||
            (running_.replica && running_.replica->lost_sync());
-}
-
-Json RunningRole::verified() const {
-    return engine() ? engine()->verifier().last_result() : Json();
 }
 
 }  // namespace tanist

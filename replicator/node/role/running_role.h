@@ -45,7 +45,6 @@ class RunningRole {
     // True if the node file has a promotion that was interrupted in this boot. After a power
     // failure unsynced pages may be lost.
     bool was_cut_short() const;
-    Json verified() const;  // see Verifier::last_result(); null if no primary runs
 
     Engine* engine() const { return running_.engine.get(); }     // null: no primary runs
     Replica* replica() const { return running_.replica.get(); }  // null: no replica runs
