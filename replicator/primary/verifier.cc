@@ -158,12 +158,13 @@ std::vector<Verifier::Copy> Verifier::replicas() const {
         const PeerReport peer = control_.peer(i);
         Copy& copy = copies.emplace_back();
         copy.endpoint = peer.endpoint;
-        copy.shows = peer.applied;
+        // A group reports its slowest file. Its pack has at least the first record.
+        copy.shows = std::max(peer.applied, Lsn(layout_.is_group() ? 1 : 0));
         copy.streams = peer.state == PeerState::streaming;
         copy.applies_late = (late >> i & 1) != 0;
         if (!copy.streams) {
             copy.why_not = describe(peer);
-        } else if (peer.applied < log_.base().position.lsn) {
+        } else if (copy.shows < log_.base().position.lsn) {
             copy.why_not = "its database is so late that the log no longer has all it lacks";
         }
     }

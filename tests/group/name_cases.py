@@ -27,6 +27,33 @@ def a_directory_in_the_place_of_a_database_stays_there(lab):
     reports(lab, 'b', 'is a directory'), os.rmdir('b/x.db'), shows('b/x.db', 0)
 
 
+def block_first_sync(lab):
+    create('a/x.db', 0), lab.must('init', 'a'), lab.start('b'), os.mkdir('b/x.db'), lab.add('a', 'b'), lab.start('a')
+    eventually(lambda: 'is behind on' in lab.must('status', 'a')['notice'])
+
+
+@case
+def a_database_that_the_first_sync_cannot_make_stops_no_comparison_of_the_packs(lab):
+    block_first_sync(lab)
+    assert lab.must('verify', 'a')['replicas'][0]['compared']
+
+
+@case
+def a_database_that_the_first_sync_cannot_make_is_a_lag_on_the_primary(lab):
+    block_first_sync(lab)
+    assert lab.must('status', 'a')['replicas'][0]['lag']['transactions'] == 1
+    os.rmdir('b/x.db'), lab.streams('a')
+
+
+@case
+def a_database_that_a_replica_cannot_make_again_shows_on_the_primary(lab):
+    remark = lambda: lab.must('status', 'a')['replicas'][0]['reason']
+    create('a/x.db', 0), lab.cluster()
+    with lab.hanging_thread('b', 'apply'):
+        os.remove('b/x.db'), os.mkdir('b/x.db')
+    eventually(lambda: 'missing there' in remark()), os.rmdir('b/x.db'), eventually(lambda: remark() == '')
+
+
 @case
 def a_second_name_on_the_primary_is_reported_and_stops_no_switchover(lab):
     create('a/x.db', 0), lab.cluster(), os.link('a/x.db', 'a/y.db'), reports(lab, 'a', 'second name of x.db')

@@ -366,6 +366,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     // One file of a group that stays behind must not keep the replica from streaming.
     const Lsn installed = self.is_group && applied.value != 0 ? durable : applied;
     if (sync == SyncStep::ending && installed >= sync_end) {
+        if (self.is_group) applied = Lsn(0);  // this ack says nothing of the files
         stop_sync();
         phase = Phase::streaming;
         following = true;
@@ -512,6 +513,9 @@ ReplicaProgressView ReplicaProgress::view() const {
     ReplicaProgressView view;
     view.state = s.state();
     view.reason = s.reason;
+    // A file that is lost after its last commit causes no lag.
+    if (view.state == PeerState::streaming && !s.late_files.names.empty())
+        view.reason = "a database is behind or missing there; see its status";
     view.node = s.node;
     view.received = s.received;
     view.durable = s.durable;

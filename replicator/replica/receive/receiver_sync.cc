@@ -165,13 +165,14 @@ void Receiver::State::on(const ev::SyncLogKept&) {
     state = ReplicaState::following;
     whole = true;
     reason.clear();
-    // A file of a group may be behind its pack. LSN 1 ends the sync, and confirms no commit.
+    // A file of a group may be behind its pack. LSN 1 only ends the sync, so one ack has it.
     late_files = {};
     applied = self.is_group ? Lsn(1) : installed.position.lsn;
     durable = sync_durable;
     publish_settled(committed_here = Lsn(0));  // the earlier LSNs were of the earlier log
     emit(act::Report{"the sync is installed, at " + to_string(installed.position)});
     if (open()) ack();
+    if (self.is_group) applied = Lsn(0);
     if (at_gap) meet_gap(accepted.position.lsn.next());
     if (spoiled) on(*std::exchange(spoiled, std::nullopt));
     proceed();
