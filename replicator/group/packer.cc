@@ -262,7 +262,10 @@ void Packer::round() {
     }
     // A change of role locks the pack for a moment, and a fence makes it read-only.
     const bool is_primary = static_cast<Role>(control_->role.load()) != Role::fenced;
-    if (done || !packs || (is_primary && done.error().code != Errc::busy))
+    if (done || packs) unmarked_since_.reset();
+    if (!done && !packs)
+        report_unmarked(done.error());
+    else if (done || (is_primary && done.error().code != Errc::busy))
         ledger_.set_problem(".", done);
     show();
 }

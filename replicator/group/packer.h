@@ -171,6 +171,7 @@ class Packer {
     const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
     void retry(const std::string& name, Work& work, const Error& error);
+    void report_unmarked(Error why);
     Status set_mark(const std::string& name, FileView& view, bool marked);
 
     const SqliteApi& api_;
@@ -210,7 +211,8 @@ class Packer {
     std::vector<uint32_t> tickets_;  // to answer after this round
     Instant scan_due_;
     Instant stamps_due_;
-    Instant not_before_;  // the pack has failed
+    Instant not_before_;                     // the pack has failed
+    std::optional<Instant> unmarked_since_;  // each round behind the closed gate has failed
     StepWindow long_steps_;
     bool awaited_goes_first_ = true;  // alternates with each long step
     size_t jobs_ = 0;

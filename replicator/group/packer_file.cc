@@ -525,6 +525,14 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     work.covered.clear();
 }
 
+// Each program locks a file for a moment when it opens or closes it, and that causes a round, too.
+void Packer::report_unmarked(Error why) {
+    if (!unmarked_since_) unmarked_since_ = boot_now();
+    if (boot_now() - *unmarked_since_ < kReportAfter) return;
+    if (why.code == Errc::busy) why.message += "; end the program that uses it: fuser names it";
+    ledger_.set_problem(".", std::move(why).in("a database may lack its read-only mark"));
+}
+
 Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     if (behind_.contains(name)) return ok_status();
     KnownFile known = ledger_.get(name);
