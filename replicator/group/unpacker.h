@@ -106,7 +106,8 @@ class Unpacker {
     std::vector<std::string> batch_from(const std::string& name);
     void begin_long_update(std::vector<std::string> names);
     Status compare_step();
-    void compared(uint32_t pages, const Result<bool>& is_equal, bool pack_failed);
+    void compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
+                  bool pack_failed);
     void rename(const Pack::Change& change);
     void forget(const std::string& name, const FileCopy& closed);
     void close_all();

@@ -266,20 +266,21 @@ Status Unpacker::compare_step() {
     }
     PageList pages;
     add_range(pages, done, std::min(done + kCompareStepBytes / packed->page_bytes, packed->pages));
-    const auto compare = [this, copy = copy_of(name), pack = pack_, file = *packed,
+    const auto compare = [this, name, copy = copy_of(name), pack = pack_, file = *packed,
                           pages]() -> Worker::Then {
         const Result<bool> is_equal = copy->has_pages(*pack, file, pages);
-        return [this, last = pages.back(), is_equal, failed = pack->failed()] {
-            compared(last, is_equal, failed);
+        return [this, name, last = pages.back(), is_equal, failed = pack->failed()] {
+            compared(name, last, is_equal, failed);
         };
     };
     compares_ = true;
     return renew_pack(!run({{{name}, compare}}, {}));
 }
 
-void Unpacker::compared(uint32_t pages, const Result<bool>& is_equal, bool pack_failed) {
+void Unpacker::compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
+                        bool pack_failed) {
     compares_ = false;
-    const std::string name = comparison_.turn().name;
+    if (comparison_.turn().name != name) return;  // compare_all() has changed the order meanwhile
     if (is_equal && *is_equal) {
         comparison_.advance(pages);
     } else if (!is_equal && (pack_failed || proves_nothing(is_equal.error()))) {
