@@ -101,6 +101,12 @@ class FileView {
     // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
     Status keep();
     bool is_kept() const { return connection_ != nullptr || recovery_.valid(); }
+    // True: the close of this view would drop the locks of the other's connection.
+    bool would_unlock(const FileView& other) const {
+        if (!other.is_kept() || !file_.is_open()) return false;
+        const Result<FileStat> mine = file_.stat(), theirs = other.file_.stat();
+        return path_ == other.path_ || !mine || !theirs || mine->id() == theirs->id();
+    }
     bool is_slow_to_recover();  // looks again: what a killed program left is large
     // Begins keep() on another thread; refresh() and close() wait for it. False: it has not begun.
     bool begin_recovery();

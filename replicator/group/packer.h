@@ -2,12 +2,13 @@
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, and at most four more for checkpoints, recoveries, saves and
-// catch-ups. Any other thread may call the public functions.
+// The packer has one thread, one for comparisons, and at most four more for checkpoints,
+// recoveries, saves and catch-ups. Any other thread may call the public functions.
 #pragma once
 
 #include <deque>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -15,6 +16,7 @@
 #include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/group/step_window.h"
+#include "replicator/group/threads/worker.h"
 #include "replicator/shm/pack_request.h"
 #include "replicator/sqlite/foreign_writers.h"
 
@@ -111,8 +113,6 @@ class Packer {
     // The files that are due, by Work::due. The names are keys of `work_`.
     using DueFiles = std::vector<std::pair<Instant, const std::string*>>;
 
-    enum class Compared { partly, equal, different };
-
     bool is_writable() const { return gate_ == Gate::open; }
     void run();
     Status take_files_over();
@@ -147,8 +147,10 @@ class Packer {
     void compare_stamps();
     void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
-    void compare_step(Pack& pack);
-    Result<Compared> compare_range(Pack& pack, const std::string& name, uint32_t& done);
+    void close_compared_views();
+    void compare_step(const std::shared_ptr<Pack>& pack);
+    void compared(const ComparisonQueue::Turn& turn, uint32_t pages, const Result<bool>& is_equal,
+                  bool pack_failed);
     std::map<std::string, PackedFile> find_removed_wals() const;
     void spare_removed_wals(std::vector<std::string>& to_mark);
     Status leave_behind(const std::map<std::string, PackedFile>& files);
@@ -190,7 +192,8 @@ class Packer {
     DirectoryWatch watch_;
     WakePipe requests_;
     Ledger ledger_;
-    std::unique_ptr<Pack> pack_;  // null after an error
+    std::unique_ptr<Pack> pack_;          // null after an error
+    std::list<FileView> compared_views_;  // closed after the connections of `work_`
     std::map<std::string, Work> work_;
     NameSet overwritten_;              // Work::overwritten of the files without a Work
     std::deque<std::string> backlog_;  // files that may have changed unseen
@@ -231,7 +234,10 @@ class Packer {
         Instant expires;
     } reader_search_;
     ComparisonQueue comparison_{layout_, control_};
+    Instant comparison_began_;
     Instant comparison_due_;
+    Worker worker_;
+    std::future<Worker::Then> overdue_comparison_;  // has the last of `compared_views_`
     NameSet unrecorded_;  // they differ, and Layout::differing() lacks them
     std::thread thread_;
 };

@@ -33,6 +33,32 @@ Status move_to_list(NameSet& added, const std::string& path) {
     return ok_status();
 }
 
+Error still_changes(const std::string& name) {
+    return {Errc::busy, name + " is still being written or read"};
+}
+
+// Compares the pages after the turn's, up to `last`. The file had the packed state at `known`, and
+// the pages of later commits are left out. A file with another stamp proves nothing, because the
+// next round may pack all its pages.
+Result<bool> has_pages(FileView& view, Pack& pack, const PackedFile& packed, const FilePlace& known,
+                       const ComparisonQueue::Turn& turn, uint32_t last) {
+    const auto differs = [&]() -> Result<bool> {
+        if (!known.stamp_counts || TANIST_TRY(stamp_of(view.path())) != known.stamp)
+            return still_changes(turn.name);
+        return false;
+    };
+    if (const Status viewed = view.refresh(); !viewed) {
+        const Errc code = viewed.error().code;
+        return code == Errc::invalid || code == Errc::corrupt ? differs() : viewed.error();
+    }
+    const auto later = TANIST_TRY(view.changed_since(known));
+    if (!later || view.page_bytes() != packed.page_bytes) return still_changes(turn.name);
+    PageList pages;
+    add_range(pages, turn.pages, std::min({last, packed.pages, view.pages()}));
+    std::erase_if(pages, [&](uint32_t pgno) { return std::ranges::binary_search(*later, pgno); });
+    return TANIST_TRY(differing_pages(view, pack, packed, pages)).empty() ? true : differs();
+}
+
 }  // namespace
 
 Status Packer::scan() {
@@ -216,73 +242,90 @@ void Packer::keep_comparison() {
 }
 
 // Runs between the rounds. It has its own connection, so that damage in the pack fails no round.
+// The pages are seldom in the cache, so the rounds go on beside a step that waits for the disk.
 Nanos Packer::compare_pages() {
+    const auto pause = [this] {
+        const Nanos worked = std::max(boot_now() - comparison_began_, kComparisonLongest);
+        comparison_due_ = boot_now() + background_pause(worked, kComparisonPauseMost);
+    };
+    if (is_running(overdue_comparison_)) {
+        const Nanos waited = boot_now() - comparison_began_;
+        if (waited >= kHangIsProblemAfter)
+            ledger_.set_problem(".comparing", hangs(compared_views_.back().path()));
+        return waited / 4;
+    }
+    if (overdue_comparison_.valid()) {
+        overdue_comparison_.get()();
+        ledger_.set_problem(".comparing", ok_status());
+        pause();
+    }
+    if (is_running(long_catch_up_.outcome)) return kComparisonPauseMost;  // it has a connection
+    close_compared_views();
     if (!is_writable()) {
         comparison_.end_notice();
         return Nanos::max();
     }
-    const Instant began = boot_now();
-    if (const Instant due = std::max(comparison_.due(), comparison_due_); began < due)
-        return due - began;
-    const auto pack = Pack::open(api_, layout_.db);
-    const Status opened = pack ? (*pack)->begin_read() : pack.error();
+    const Instant now = boot_now();
+    if (const Instant due = std::max(comparison_.due(), comparison_due_); now < due)
+        return due - now;
+    comparison_began_ = now;
+    Result<std::unique_ptr<Pack>> opened = Pack::open(api_, layout_.db);
+    const Status begun = opened ? (*opened)->begin_read() : opened.error();
+    const std::shared_ptr<Pack> pack = begun ? std::move(*opened) : nullptr;
     do {
-        opened ? compare_step(**pack) : comparison_.postpone(opened.error());
-    } while (comparison_.due() <= began && !(opened && (*pack)->failed()) &&
-             boot_now() - began < kComparisonLongest);
-    const Nanos pause =
-        background_pause(std::max(boot_now() - began, kComparisonLongest), kComparisonPauseMost);
-    comparison_due_ = boot_now() + pause;
-    return pause;
+        begun ? compare_step(pack) : comparison_.postpone(begun.error());
+        if (overdue_comparison_.valid()) return kComparisonLongest;
+        close_compared_views();
+    } while (comparison_.due() <= now && !(begun && pack->failed()) &&
+             boot_now() - now < kComparisonLongest);
+    pause();
+    return comparison_due_ - boot_now();
+}
+
+// The packer may have connected to the file during an overdue step.
+void Packer::close_compared_views() {
+    compared_views_.remove_if([this](const FileView& view) {
+        return std::ranges::none_of(
+            work_, [&](const auto& one) { return view.would_unlock(one.second.view); });
+    });
+}
+
+void Packer::compare_step(const std::shared_ptr<Pack>& pack) {
+    const ComparisonQueue::Turn turn = comparison_.turn();
+    const auto packed = pack->find(turn.name);
+    if (!packed) return comparison_.postpone(packed.error());
+    if (!*packed || turn.pages >= (*packed)->pages) return comparison_.finish();
+    const KnownFile known = ledger_.get(turn.name);
+    const auto work = work_.find(turn.name);
+    const bool is_in_use = work != work_.end() && (work->second.job || work->second.view.is_kept());
+    if (is_in_use || behind_.contains(turn.name) || known.tag != (*packed)->tag)
+        return comparison_.postpone(still_changes(turn.name));
+    FileView& view = compared_views_.emplace_back(api_, layout_.path_of(turn.name));
+    const auto compare = [this, turn, &view, pack, file = **packed, place = known.place] {
+        const uint32_t last = turn.pages + kComparisonBytes / file.page_bytes;
+        const Result<bool> is_equal = has_pages(view, *pack, file, place, turn, last);
+        return [this, turn, last, is_equal, failed = pack->failed()] {
+            compared(turn, last, is_equal, failed);
+        };
+    };
+    Worker::Outcome outcome = worker_.run({compare}, {}, kComparisonLongest);
+    for (const Worker::Then& then : outcome.ended) then();
+    overdue_comparison_ = std::move(outcome.overdue);
 }
 
 // The disk may have damaged the file, so a difference is reported and not packed. A read that keeps
 // failing counts as a difference.
-void Packer::compare_step(Pack& pack) {
-    ComparisonQueue::Turn turn = comparison_.turn();
-    const Result<Compared> found = compare_range(pack, turn.name, turn.pages);
-    if (!found && (!found.error().is_bad_read || pack.failed() ||
-                   turn.failures < ComparisonQueue::kFailuresUnreported))
-        return comparison_.postpone(found.error());
-    if (found && *found == Compared::partly) return comparison_.advance(turn.pages);
-    if (!found || *found == Compared::different) {
-        note(NoteLevel::error, "a database differs from the pack", {{"name", turn.name}});
-        unrecorded_.insert(turn.name);
-    }
+void Packer::compared(const ComparisonQueue::Turn& turn, uint32_t pages,
+                      const Result<bool>& is_equal, bool pack_failed) {
+    if (comparison_.turn().name != turn.name)
+        return;  // compare_all() has changed the order meanwhile
+    if (!is_equal && (!is_equal.error().is_bad_read || pack_failed ||
+                      turn.failures < ComparisonQueue::kFailuresUnreported))
+        return comparison_.postpone(is_equal.error());
+    if (is_equal && *is_equal) return comparison_.advance(pages);
+    note(NoteLevel::error, "a database differs from the pack", {{"name", turn.name}});
+    unrecorded_.insert(turn.name);
     comparison_.finish();
-}
-
-// Compares some pages after the first `done`, and advances `done`. Pages of later commits are left
-// out. A file with another stamp proves nothing, because the next round may pack all its pages.
-Result<Packer::Compared> Packer::compare_range(Pack& pack, const std::string& name,
-                                               uint32_t& done) {
-    const auto packed = TANIST_TRY(pack.find(name));
-    if (!packed || done >= packed->pages) return Compared::equal;
-    const Error changes{Errc::busy, name + " is still being written or read"};
-    const KnownFile known = ledger_.get(name);
-    // The close of a second view would drop the locks of the first.
-    const auto work = work_.find(name);
-    const bool is_in_use = work != work_.end() && (work->second.job || work->second.view.is_kept());
-    if (is_in_use || behind_.contains(name) || known.tag != packed->tag) return changes;
-    FileView view(api_, layout_.path_of(name));
-    const auto differs = [&]() -> Result<Compared> {
-        if (!known.place.stamp_counts || TANIST_TRY(stamp_of(view.path())) != known.place.stamp)
-            return changes;
-        return Compared::different;
-    };
-    if (const Status viewed = view.refresh(); !viewed) {
-        const Errc code = viewed.error().code;
-        return code == Errc::invalid || code == Errc::corrupt ? differs() : viewed.error();
-    }
-    const auto later = TANIST_TRY(view.changed_since(known.place));
-    if (!later || view.page_bytes() != packed->page_bytes) return changes;
-    const uint32_t last = done + kComparisonBytes / packed->page_bytes;
-    PageList pages;
-    add_range(pages, done, std::min({last, packed->pages, view.pages()}));
-    std::erase_if(pages, [&](uint32_t pgno) { return std::ranges::binary_search(*later, pgno); });
-    if (!TANIST_TRY(differing_pages(view, pack, *packed, pages)).empty()) return differs();
-    done = last;
-    return Compared::partly;
 }
 
 // Runs between the rounds. The next round meets any error of the pack, and reports it.

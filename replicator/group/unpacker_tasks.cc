@@ -13,7 +13,6 @@ constexpr Nanos kCloseAfter = 2s;
 // A connection costs as much as several writes without one. It pays only if commits come often.
 constexpr Nanos kBusyWithin = 1s;
 constexpr Nanos kTaskPatience = 20ms;
-constexpr Nanos kOverdueIsProblemAfter = 5s;
 constexpr size_t kLongUpdatesMax = 2;  // so that one huge file holds up no other large change
 // If a whole disk hangs, each of its files would keep a thread. Other directories get the rest.
 constexpr size_t kOverdueInDirectoryMax = 4;
@@ -117,18 +116,14 @@ void Unpacker::add_long_work(std::vector<std::string> names, std::future<Worker:
 void Unpacker::end_long_work(Wait wait) {
     long_work_.remove_if([&](LongWork& work) {
         const std::string& first = work.names[0];
-        const bool hangs =
-            work.overdue_since && boot_now() - *work.overdue_since >= kOverdueIsProblemAfter;
+        const bool is_problem =
+            work.overdue_since && boot_now() - *work.overdue_since >= kHangIsProblemAfter;
         if (wait == Wait::no && is_running(work.then)) {
-            if (hangs) {
-                ledger_.set_problem(
-                    first, Error{Errc::busy, "a read or write of " + layout_.path_of(first) +
-                                                 " hangs; look at its disk"});
-            }
+            if (is_problem) ledger_.set_problem(first, hangs(layout_.path_of(first)));
             return false;
         }
         const Worker::Then then = work.then.get();
-        if (hangs) ledger_.set_problem(first, ok_status());
+        if (is_problem) ledger_.set_problem(first, ok_status());
         for (const std::string& name : work.names) behind_.at(name).has_thread = false;
         then();
         for (const std::string& name : work.names) {

@@ -1,9 +1,10 @@
-"""A read or write of one database hangs on a replica, and the other databases go on."""
+"""A read or write of one database hangs, and the other databases go on."""
 from bad_block_cases import spoil
 from fairness_cases import problem_of
 from groups import *
 
 FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
+LEAVES_ITS_WAL = "import os, sqlite3; (db := sqlite3.connect('a/y.db')).executescript('INSERT INTO t VALUES(1)'), os._exit(0)"
 
 
 def set_up(lab, hanging):
@@ -64,7 +65,7 @@ def a_hanging_comparison_holds_up_no_other_and_its_result_counts(lab):
 
 @case
 def a_hanging_write_is_named_and_its_commit_is_not_applied(lab):
-    hang_in_closed_file(lab), eventually(lambda: 'hangs; look at its disk' in problem_of(lab, 'y.db', 'b'))
+    hang_in_closed_file(lab), eventually(lambda: 'y.db hangs' in problem_of(lab, 'y.db', 'b'))
     assert failure(lab.waiting('a/y.db', 'applied:1', '200ms'), 'INSERT INTO t VALUES(2)') == UNCONFIRMED
     os.remove('hang'), shows('b/y.db', 1, 2), eventually(lambda: not lab.databases('b')['problems'])
 
@@ -74,6 +75,39 @@ def a_promotion_after_a_hanging_write_has_the_later_commits_of_that_file(lab):
     insert(hang_in_closed_file(lab), 2), (promoted := beside(lab.fail_over))
     eventually(lambda: 'a' not in lab.nodes), os.remove('hang'), promoted.result(), insert(lab.connect('b/y.db'), 3)
     assert values('b/y.db') == [1, 2, 3]
+
+
+def hang_in_daily_pass(lab):
+    create('a/x.db'), create('a/y.db', megabytes=5), lab.cluster(), lab.stop('a')
+    os.utime('a/.group-tanist/identity', (time.time() - 25 * 3600,) * 2), os.symlink('a/y.db', 'hang')
+    with lab.failing_disk(OWN_READS_HANG='hang', BAD_BLOCK='bad'):
+        lab.start('a')
+    others_go_on(lab)
+
+
+@case
+def a_hanging_comparison_of_a_primary_holds_up_no_commit_and_its_result_counts(lab):
+    hang_in_daily_pass(lab), eventually(lambda: 'y.db hangs' in lab.problems('a')), spoil('a/y.db', 409600)
+    os.remove('hang'), eventually(lambda: 'y.db differ' in (said := lab.problems('a')) and 'hangs' not in said)
+
+
+def is_connected(lab, path):
+    return f'{path}-shm' in open(f"/proc/{lab.nodes['a'].pid}/maps").read()
+
+
+def has_posix_lock(lab, path):
+    return any({'POSIX', str(lab.nodes['a'].pid)} <= set(line.split()) and f':{os.stat(path).st_ino} ' in line for line in open('/proc/locks'))
+
+
+@case
+def an_overdue_comparison_drops_no_lock_of_a_later_connection(lab):
+    hang_in_daily_pass(lab)
+    with lab.hanging_thread('a', 'files'):
+        os.remove('hang'), subprocess.run([sys.executable, '-c', LEAVES_ITS_WAL], check=True), shows('b/y.db', 1)
+    with stock('a/y.db') as db:  # the daemon's connection lasts while commits come
+        for value in range(300):
+            insert(db, value)
+            assert has_posix_lock(lab, 'a/y.db') or not is_connected(lab, 'a/y.db')
 
 
 @contextlib.contextmanager

@@ -10,8 +10,15 @@
 #include <vector>
 
 #include "replicator/base/instant.h"
+#include "replicator/base/result.h"
 
 namespace tanist {
+
+// If an overdue call takes this long, the status shows hangs() for its file.
+constexpr Nanos kHangIsProblemAfter = std::chrono::seconds(5);
+inline Error hangs(const std::string& path) {
+    return {Errc::busy, "a read or write for " + path + " hangs; look at the disks of the group"};
+}
 
 class Worker {
   public:
