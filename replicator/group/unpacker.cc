@@ -39,6 +39,7 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
       ledger_(layout),
       follows_(stat_path(layout.follows()).ok()) {
     control_->group.files_lead.store(0);
+    report_long_work();
     comparison_.resume(ledger_.names());
 }
 
@@ -236,7 +237,7 @@ std::vector<std::string> Unpacker::find_due(bool gives_way) const {
     std::vector<std::string> names;
     // A large commit must not wait for a thread behind thousands of deletions.
     bool commit_has_thread = std::ranges::any_of(long_work_, [this](const LongWork& one) {
-        return !one.overdue_since && behind_.at(one.names[0]).has_commits;
+        return !one.is_overdue && behind_.at(one.names[0]).has_commits;
     });
     while (!for_threads.empty() && names.size() < free_threads()) {
         const auto next = std::ranges::min_element(for_threads, {}, [&](Entry one) {
@@ -305,7 +306,9 @@ bool Unpacker::is_doubted(const std::string& name) const {
 
 Unpacker::Behind& Unpacker::touch(const std::string& name) {
     if (is_doubted(name)) doubted_.insert(name);
-    return behind_.try_emplace(name, Behind{seen_, boot_now(), {}, false}).first->second;
+    Behind& behind = behind_.try_emplace(name, Behind{seen_, boot_now(), {}, false}).first->second;
+    behind.is_touched = true;
+    return behind;
 }
 
 void Unpacker::take_from_backlog(const std::string& name) {

@@ -3,7 +3,7 @@
 //
 // No file may delay another one. So the apply thread only decides, and tasks on other threads read
 // and write the files. It waits for a short task, unless that task becomes overdue. A task that is
-// known to be long gets one of two further threads.
+// known to be long gets one of two further threads. Calls that must finish all files use no thread.
 #pragma once
 
 #include <future>
@@ -48,6 +48,7 @@ class Unpacker {
         bool is_long = false;
         bool waits_for_readers = false;
         bool has_thread = false;   // the file and its FileCopy belong to a LongWork
+        bool is_touched = false;   // since that work began
         bool has_commits = false;  // false: the file is only new, renamed, deleted or suspected
     };
     struct Open {
@@ -63,9 +64,11 @@ class Unpacker {
     // A task that runs beside the rounds.
     struct LongWork {
         Lsn began;
+        Instant since;
+        bool is_overdue = false;  // false: it was known to be long
         std::vector<std::string> names;
         std::future<Worker::Then> then;
-        std::optional<Instant> overdue_since;  // nothing: it was known to be long
+        bool is_named = false;  // its first file has a problem
     };
     enum class Wait { no, yes };
 
@@ -96,7 +99,8 @@ class Unpacker {
     size_t free_threads() const;
     bool run(std::vector<Task> tasks, Instant until);  // false: one is overdue
     void add_long_work(std::vector<std::string> names, std::future<Worker::Then> then,
-                       std::optional<Instant> overdue_since);
+                       bool is_overdue);
+    void report_long_work();
     void end_long_work(Wait wait);
     std::shared_ptr<FileCopy> copy_of(const std::string& name);
     Status update(const std::vector<std::string>& names, Instant until);

@@ -13,7 +13,8 @@ constexpr Nanos kCloseAfter = 2s;
 // A connection costs as much as several writes without one. It pays only if commits come often.
 constexpr Nanos kBusyWithin = 1s;
 constexpr Nanos kTaskPatience = 20ms;
-constexpr size_t kLongUpdatesMax = 2;  // so that one huge file holds up no other large change
+constexpr Nanos kWorkIsStalledAfter = 20s;  // as for a single database
+constexpr size_t kLongUpdatesMax = 2;       // so that one huge file holds up no other large change
 // If a whole disk hangs, each of its files would keep a thread. Other directories get the rest.
 constexpr size_t kOverdueInDirectoryMax = 4;
 constexpr size_t kOverdueMax = 8;
@@ -81,7 +82,7 @@ bool Unpacker::may_begin(const std::string& name) const {
     size_t overdue = 0;
     size_t in_directory = 0;
     for (const LongWork& work : long_work_) {
-        if (!work.overdue_since) continue;
+        if (!work.is_overdue) continue;
         ++overdue;
         in_directory += directory_part(work.names[0]) == directory_part(name);
     }
@@ -90,7 +91,7 @@ bool Unpacker::may_begin(const std::string& name) const {
 
 size_t Unpacker::free_threads() const {
     const size_t used =
-        std::ranges::count_if(long_work_, [](const LongWork& one) { return !one.overdue_since; });
+        std::ranges::count_if(long_work_, [](const LongWork& one) { return !one.is_overdue; });
     return kLongUpdatesMax - std::min(used, kLongUpdatesMax);
 }
 
@@ -102,38 +103,62 @@ bool Unpacker::run(std::vector<Task> tasks, Instant until) {
         worker_.run(std::move(calls), until, does_all() ? Nanos::max() : kTaskPatience);
     for (const Worker::Then& then : outcome.ended) then();
     if (!outcome.overdue.valid()) return true;
-    add_long_work(std::move(tasks[outcome.ended.size()].names), std::move(outcome.overdue),
-                  boot_now());
+    add_long_work(std::move(tasks[outcome.ended.size()].names), std::move(outcome.overdue), true);
     return false;
 }
 
 void Unpacker::add_long_work(std::vector<std::string> names, std::future<Worker::Then> then,
-                             std::optional<Instant> overdue_since) {
-    for (const std::string& name : names) touch(name).has_thread = true;
-    long_work_.push_back({seen_, std::move(names), std::move(then), overdue_since});
+                             bool is_overdue) {
+    for (const std::string& name : names) {
+        take_from_backlog(name);
+        Behind& behind = touch(name);
+        behind.has_thread = true;
+        behind.is_touched = false;
+    }
+    long_work_.push_back({seen_, boot_now(), is_overdue, std::move(names), std::move(then)});
 }
 
 void Unpacker::end_long_work(Wait wait) {
     long_work_.remove_if([&](LongWork& work) {
-        const std::string& first = work.names[0];
-        const bool is_problem =
-            work.overdue_since && boot_now() - *work.overdue_since >= kHangIsProblemAfter;
-        if (wait == Wait::no && is_running(work.then)) {
-            if (is_problem) ledger_.set_problem(first, hangs(layout_.path_of(first)));
-            return false;
-        }
+        if (wait == Wait::no && is_running(work.then)) return false;
         const Worker::Then then = work.then.get();
-        if (is_problem) ledger_.set_problem(first, ok_status());
-        for (const std::string& name : work.names) behind_.at(name).has_thread = false;
-        then();
+        if (work.is_named) ledger_.set_problem(work.names[0], ok_status());
+        std::vector<std::string> touched;
         for (const std::string& name : work.names) {
+            take_from_backlog(name);
+            Behind& behind = behind_.at(name);
+            behind.has_thread = false;
+            if (behind.is_touched) touched.push_back(name);
+        }
+        then();
+        for (const std::string& name : touched) {
             if (behind_.contains(name)) continue;
-            Behind& again = touch(name);  // the pack may have gone on
+            Behind& again = touch(name);
             again.shown = work.began;
             again.has_commits = true;
         }
         return true;
     });
+    report_long_work();
+}
+
+// Nothing tells a large update from one that hangs. So only an overdue task is a problem of the
+// whole node, which cannot stop or lead until that task ends.
+void Unpacker::report_long_work() {
+    Status of_node = ok_status();
+    for (LongWork& work : long_work_) {
+        const Nanos age = boot_now() - work.since;
+        work.is_named = age >= (work.is_overdue ? kHangIsProblemAfter : kWorkIsStalledAfter);
+        if (!work.is_named) continue;
+        const std::string path = layout_.path_of(work.names[0]);
+        const Error is_long{
+            Errc::busy,
+            "one update of " + path + " takes long; unless it is very large, look at its disk"};
+        ledger_.set_problem(work.names[0], work.is_overdue ? hangs(path) : is_long);
+        if (of_node && work.is_overdue && age >= kWorkIsStalledAfter) of_node = hangs(path);
+    }
+    ledger_.set_problem(".hangs", of_node);
+    control_->group.long_work_since_ns.store(long_work_.empty() ? 0 : long_work_.front().since.ns);
 }
 
 // -- updating
@@ -239,7 +264,7 @@ void Unpacker::begin_long_update(std::vector<std::string> names) {
         };
     });
     if (!then.valid()) return updated(names[0], copies[0], needs_thread(names[0]));
-    add_long_work(std::move(names), std::move(then), std::nullopt);
+    add_long_work(std::move(names), std::move(then), false);
 }
 
 // -- comparing

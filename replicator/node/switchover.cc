@@ -31,7 +31,8 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
     if (member.apply_stalled_seconds > 1) {
         if (!member.engine_problem.empty())
             return {"applies nothing: " + member.engine_problem, Nanos(0)};
-        return {"applies nothing just now; if that lasts, see its status", kPollAgain};
+        return {"applies nothing to a database just now; if that lasts, see its status",
+                kPollAgain};
     }
     if (!member.unready.empty()) return {"cannot take over: " + member.unready, kPollAgain};
     // The successor signs its list anew, which would undo every change that it has missed.

@@ -376,17 +376,14 @@ bool path_exists(const std::string& path) {
     return errno != ENOENT && errno != ENOTDIR && errno != ENAMETOOLONG;
 }
 
+// On a frozen file system mkdir() waits even if the directory exists, so stat() comes first.
 Status make_directory(const std::string& path) {
-    const auto is_there = [&] {
-        struct stat got {};
-        return ::stat(path.c_str(), &got) == 0 && S_ISDIR(got.st_mode);
-    };
-    // On a frozen file system mkdir() waits, even if the directory exists.
+    struct stat got {};
+    const auto is_there = [&] { return ::stat(path.c_str(), &got) == 0 && S_ISDIR(got.st_mode); };
     if (is_there()) return ok_status();
     if (::mkdir(path.c_str(), 0700) == 0) return sync_directory(directory_of(path));
     const int reason = errno;
-    return reason == EEXIST && is_there() ? ok_status()
-                                          : os_error("make the directory", path, reason);
+    return is_there() ? ok_status() : os_error("make the directory", path, reason);
 }
 
 Status sync_directory(const std::string& path) {

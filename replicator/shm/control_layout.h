@@ -211,6 +211,7 @@ struct ControlGroup {
     alignas(64) std::atomic<uint32_t> writers_wait;  // 1 while the engine drains the databases
     std::atomic<uint32_t> files_lead;                // 1: Layout::follows() and behind() are absent
     std::atomic<uint32_t> name_changes;        // the packer adds 1 if a name may mean another file
+    std::atomic<int64_t> long_work_since_ns;   // replica: of its oldest long task; 0: none
     alignas(64) std::atomic<int64_t> beat_ns;  // boot clock; the packer sets it each second
     std::atomic<int64_t> pending_since_ns;     // of the oldest change that the pack lacks; 0: none
     std::atomic<uint64_t> shown_lsn;           // replica: the files' LSN; applied_lsn is the pack's

@@ -91,6 +91,12 @@ std::string why_silent(const Control& control, const Layout& layout, Role role) 
            ", and when it ends, the next commit through the extension starts another";
 }
 
+Nanos apply_stall(const Control& control, Instant now) {
+    const Instant long_work{control->group.long_work_since_ns.load()};
+    return std::max(Nanos(control->apply_stall_ns.load()),
+                    long_work.ns == 0 ? Nanos(0) : now - long_work);
+}
+
 std::string why_stalled(const Control& control, Role role) {
     if (role != Role::replica) return role == Role::primary ? why_uninstalled(control) : "";
     const Nanos store(control->store_stall_ns.load()), apply(control->apply_stall_ns.load());

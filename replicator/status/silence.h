@@ -16,6 +16,8 @@ std::string why_silent(const Control& control, const Layout& layout, Role role);
 // A replica answers, but its log or its database does not advance. A primary knows that only of a
 // replica that does not install its delta sync.
 std::string why_stalled(const Control& control, Role role);
+// For so long a replica has applied nothing to its database, or has worked on one of its group.
+Nanos apply_stall(const Control& control, Instant now);
 // Sets or ends the problem of a sync that does not return, in this process or in a program. It ends
 // no lease, because a large sync looks the same. Requires: ship.lock.
 void report_long_sync(Control& control, const Layout& layout);

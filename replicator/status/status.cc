@@ -261,7 +261,7 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     json["received"] = control.captured().position.lsn.value;
     json["durable"] = durable;
     json["applied"] = applied;
-    json["apply_stalled_seconds"] = live ? seconds(control->apply_stall_ns.load()) : 0;
+    json["apply_stalled_seconds"] = live ? seconds(apply_stall(control, now).count()) : 0;
     json["ack_as_primary"] = to_string(unpack_ack_rule(control->ack_as_primary));
     json["needed_by_connections"] = control->needed_at_primary.load();
     json["state"] = describe(condition);

@@ -77,6 +77,34 @@ def a_promotion_after_a_hanging_write_has_the_later_commits_of_that_file(lab):
     assert values('b/y.db') == [1, 2, 3]
 
 
+def is_no_successor(lab):
+    eventually(lambda: lab.must('status', 'b')['apply_stalled_seconds'] > 1)
+    assert 'applies nothing' in lab.tanist('switchover', 'a', '--to', 'b', '--dry-run')['error']['message']
+    insert(lab.waiting('a/x.db'), 2), os.remove('hang'), eventually(lambda: not lab.problems('b') and not lab.databases('b')['problems'])
+    lab.must('switchover', 'a', '--to', 'b')
+
+
+@case
+def a_replica_with_a_hanging_write_has_a_problem_and_is_no_successor(lab):
+    hang_in_closed_file(lab), eventually(lambda: 'y.db hangs' in lab.problems('b')), is_no_successor(lab)
+
+
+@case
+def a_replica_in_long_work_names_its_file_and_is_no_successor(lab):
+    db = set_up(lab, 'WRITES_HANG')
+    os.symlink('b/y.db-wal', 'hang'), db.execute('INSERT INTO ballast VALUES(randomblob(6000000))'), others_go_on(lab)
+    eventually(lambda: 'y.db takes long' in problem_of(lab, 'y.db', 'b'))
+    assert not lab.problems('b')
+    is_no_successor(lab)
+
+
+@case
+def a_replica_comes_to_rest_although_each_task_is_overdue(lab):
+    db = set_up(lab, 'STATS_ARE_SLOW')
+    os.symlink('b/y.db', 'hang'), insert(db, 1), shows('b/y.db', 1), eventually(lambda: not os.path.getsize('b/.group-wal'))
+    assert os.path.exists('hang.seen') and not lab.databases('b')['pending']
+
+
 def hang_in_daily_pass(lab):
     create('a/x.db'), create('a/y.db', megabytes=5), lab.cluster(), lab.stop('a')
     os.utime('a/.group-tanist/identity', (time.time() - 25 * 3600,) * 2), os.symlink('a/y.db', 'hang')

@@ -8,7 +8,7 @@
 //   $TANIST_WRITES_HANG and $TANIST_REMOVALS_HANG do the same for pwrite64 and remove.
 //   SQLite calls pwrite64. $TANIST_OWN_WRITES_HANG is for pwrite, which Tanist calls.
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
-//   With $TANIST_OWN_READS_HANG a pread waits.
+//   With $TANIST_OWN_READS_HANG a pread waits. With $TANIST_STATS_ARE_SLOW a statx takes 50 ms.
 //   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
 //   With $TANIST_SYNCS_FAIL that fdatasync fails.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
@@ -180,6 +180,7 @@ extern "C" int statvfs(const char* path, struct statvfs* out) noexcept {
 
 extern "C" int statx(int directory, const char* path, int flags, unsigned mask,
                      struct statx* out) noexcept {
+    if (is_ordered("TANIST_STATS_ARE_SLOW", path)) ::usleep(50000);
     if (is_chosen(std::string("statx:") + path)) return fail(ENOMEM);
     return real(statx, "statx")(directory, path, flags, mask, out);
 }
