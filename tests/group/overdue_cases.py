@@ -155,6 +155,6 @@ def a_frozen_disk_takes_few_threads_and_holds_up_no_other_directory(lab):
     eventually(lambda: all(time.time() - os.path.getctime(path) > 1.1 for path in glob.glob('b/eu/*.db')))
     with frozen_disk('b/eu'):
         [insert(lab.waiting(f'a/eu/{number}.db'), 1) for number in range(30)], insert(lab.waiting('a/x.db', 'applied:1'), 1)
-        eventually(lambda: lab.databases('b')['with_problem'] == 4), insert(lab.waiting('a/x.db', 'applied:1'), 2)
-        assert lab.databases('b')['with_problem'] == 4 and values('b/x.db') == [1, 2]
+        eventually(lambda: len(lab.databases('b')['problems']) == 4), insert(lab.waiting('a/x.db', 'applied:1'), 2)
+        assert len(lab.databases('b')['problems']) == 4 and values('b/x.db') == [1, 2]
     become_equal('a', 'b')
