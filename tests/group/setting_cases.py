@@ -244,7 +244,8 @@ def a_stop_waits_as_long_as_the_profile_of_the_voters_says(lab):
 
 @case
 def a_switchover_warns_of_fewer_copies_and_of_a_missing_max_lag(lab):
-    create(A), lab.cluster('abc', ack='durable:2', max_lag='10MB'), lab.set('b', ack='durable:1'), restart(lab, 'b'), lab.streams('a', 2)
+    create(A), lab.cluster('abc', ack='durable:2', max_lag='10MB'), lab.set('b', ack='durable:1'), restart(lab, 'b')
+    eventually(lambda: lab.must('status', 'b')['link'] == 'connected'), lab.streams('a', 2)
     warning = lab.must('switchover', 'a', '--to', 'b', '--dry-run')['warning']
     assert 'ack=durable:2' in warning and 'no max_lag' in warning
 
