@@ -20,6 +20,7 @@ constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kExtendsUntil = 40ms;    // after a round's start
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kOverdueAfter = 200ms;
+constexpr Nanos kHangStopsDrainAfter = 1s;
 constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
@@ -486,6 +487,9 @@ Status Packer::flush(Nanos patience) {
 // The operator may have removed the cause a moment ago.
 Status Packer::may_drain() {
     const auto lock = enter();
+    // A drain may read that file, too, and writers would wait meanwhile.
+    if (is_running(overdue_comparison_) && boot_now() - comparison_began_ >= kHangStopsDrainAfter)
+        return refused(hangs(compared_views_.back().path()).message);
     if (!leads_.load() || refuse_unpacked_commits()) return ok_status();
     scan_due_ = {};
     for (auto& [name, work] : work_) touch(name);

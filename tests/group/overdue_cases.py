@@ -119,6 +119,13 @@ def a_hanging_comparison_of_a_primary_holds_up_no_commit_and_its_result_counts(l
     os.remove('hang'), eventually(lambda: 'y.db differ' in (said := lab.problems('a')) and 'hangs' not in said)
 
 
+@case
+def a_hanging_comparison_of_a_primary_refuses_a_switchover_and_stops_no_writer(lab):
+    hang_in_daily_pass(lab), eventually(lambda: 'y.db hangs' in lab.problems('a'))
+    assert 'y.db hangs' in lab.tanist('switchover', 'a', '--to', 'b')['error']['message']
+    insert(lab.waiting('a/x.db'), 2), os.remove('hang'), eventually(lambda: not lab.problems('a')), lab.must('switchover', 'a', '--to', 'b')
+
+
 def is_connected(lab, path):
     return f'{path}-shm' in open(f"/proc/{lab.nodes['a'].pid}/maps").read()
 
