@@ -29,8 +29,6 @@ constexpr int kIndexReadsMax = 100;
 // The recovery of a torn header sets iChange to 0, and may leave no other trace.
 constexpr Nanos kCountProvesFor = std::chrono::seconds(1);
 constexpr uint8_t kVersionWal = 2;
-constexpr size_t kHeaderBytes = 100;
-constexpr size_t kSuccessorAt = 128;  // in the unused space of an empty page 1
 
 // A WAL or a journal that SQLite would play into the database.
 bool is_hot(const std::string& path) {
@@ -93,6 +91,7 @@ Status FileView::open_files(uint64_t inode) {
 
 Status FileView::refresh() {
     is_open_ = is_left_over_ = false;
+    TANIST_TRY(reader_.refuse_if_overdue());
     if (recovery_.valid()) TANIST_TRY(keep());
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
@@ -156,9 +155,13 @@ Status FileView::read_index(FilePlace& place) const {
     return changed();
 }
 
+Status FileView::read_wal(uint64_t at, MutableBytes out) const {
+    return TANIST_TRY(reader_.read_at(wal_, at, out)) == out.size() ? ok_status() : changed();
+}
+
 Result<WalHeader> FileView::read_wal_header() const {
     uint8_t bytes[kWalHeaderBytes];
-    if (const Status read = wal_.read_exactly_at(0, bytes); !read)
+    if (const Status read = read_wal(0, bytes); !read)
         return read.error().is_bad_read ? read.error() : changed();
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header && header->salt == place_.wal.salt ? header : changed();
@@ -185,7 +188,7 @@ Status FileView::read_wal_state() {
 // The header: https://www.sqlite.org/fileformat2.html#the_database_header
 Status FileView::read_file_state(LockKind users) {
     DatabaseHeader header{};
-    TANIST_TRY(file_.read_at(0, header));
+    TANIST_TRY(peek(0, header));
     file_was_read_ = true;
     is_wal_mode_ = header[kReadVersionAt] == kVersionWal;
     page_bytes_ = page_bytes_in(header);
@@ -245,7 +248,7 @@ Status FileView::index_after(uint32_t frame) {
 
 std::optional<WalFrameHeader> FileView::frame_header(uint32_t frame) const {
     uint8_t bytes[kWalFrameHeaderBytes];
-    if (!wal_.read_exactly_at(wal_frame_offset(frame, page_bytes_), bytes)) return {};
+    if (!read_wal(wal_frame_offset(frame, page_bytes_), bytes)) return {};
     return decode_wal_frame_header(bytes);
 }
 
@@ -267,7 +270,7 @@ bool FileView::is_padding(uint32_t frame) const {
     constexpr size_t kPageAndSizeBytes = 8;  // the first fields of a frame's header
     const size_t frame_bytes = kWalFrameHeaderBytes + page_bytes_;
     Bytes two(2 * frame_bytes);
-    if (!wal_.read_exactly_at(wal_frame_offset(frame - 1, page_bytes_), two)) return true;
+    if (!read_wal(wal_frame_offset(frame - 1, page_bytes_), two)) return true;
     const auto repeats = [&](size_t at, size_t bytes) {
         return std::memcmp(&two[at], &two[frame_bytes + at], bytes) == 0;
     };
@@ -354,8 +357,7 @@ Status FileView::read_after(uint32_t frame, uint32_t pgno, MutableBytes image) {
     if (!frames_.contains(pgno)) TANIST_TRY(index_after(0));
     if (const auto found = frames_.find(pgno); found != frames_.end() && found->second > frame) {
         const uint64_t at = wal_frame_offset(found->second, page_bytes_) + kWalFrameHeaderBytes;
-        const size_t bytes = TANIST_TRY(wal_.read_at(at, image));
-        return bytes == image.size() ? ok_status() : changed();
+        return read_wal(at, image);
     }
     std::ranges::fill(image.subspan(TANIST_TRY(read_in_file(pgno, image))), 0);
     return ok_status();
@@ -363,7 +365,7 @@ Status FileView::read_after(uint32_t frame, uint32_t pgno, MutableBytes image) {
 
 Result<size_t> FileView::read_in_file(uint32_t pgno, MutableBytes image) {
     file_was_read_ = true;
-    return file_.read_at(uint64_t{pgno - 1} * page_bytes_, image);
+    return peek(uint64_t{pgno - 1} * page_bytes_, image);
 }
 
 Status FileView::read(uint32_t pgno, MutableBytes image) {
@@ -487,6 +489,7 @@ Status FileView::lock_wal() {
 Status FileView::hold() {
     Status done = refresh();
     if (is_left_over_) done = refresh_steadily();
+    TANIST_TRY(reader_.refuse_if_overdue());
     const bool is_in_use =
         done || done.error().code == Errc::busy || done.error().code == Errc::refused;
     if (held_ != Held::nothing || !is_in_use || (is_open_ && !done)) return done;
@@ -525,7 +528,7 @@ Status FileView::commit_mark(bool marked) {
 
 // A connection without a WAL keeps page 1 in its cache until the change counter moves.
 Status FileView::write_mark(bool marked, FilePlace& known) {
-    uint8_t header[kHeaderBytes];
+    uint8_t header[sizeof(DatabaseHeader)];
     TANIST_TRY(read(1, header));
     if (marked) set_replica_page_1(header);
     for (const size_t at : kChangeCountersAt)
@@ -544,20 +547,8 @@ Status FileView::set_mark(bool marked, FilePlace& known) {
     return done;
 }
 
-// https://www.sqlite.org/fileformat2.html#b_tree_pages
 Status commit_moved(SqliteHandle& database, Bytes image, int64_t successor) {
-    const size_t page_bytes = image.size();
-    image.resize(kHeaderBytes);
-    image.resize(kSuccessorAt);
-    ByteWriter(image).u64(successor);
-    image.resize(page_bytes);
-    image[kWriteVersionAt] = kWriteVersionMoved;
-    store_be32(&image[28], 1);                                           // pages
-    for (const size_t at : {32, 36, 52, 64}) store_be32(&image[at], 0);  // free list, auto_vacuum
-    store_be32(&image[40], load_be32(&image[40]) + 1);                   // schema cookie
-    image[kHeaderBytes] = 0x0D;                                          // a table's leaf
-    store_be32(&image[kHeaderBytes + 3], (image.size() - image[20]) & 0xFFFF);  // without cells
-    FirstPage page(std::move(image), 1);
+    FirstPage page(moved_page_1(std::move(image), successor), 1);
     return WalWriter(database, database).commit_under_lock(page, Synchronous::full);
 }
 
@@ -588,6 +579,7 @@ void FileView::close() {
     }
     // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.
     const bool was_kept = std::exchange(connection_, nullptr) != nullptr;
+    if (reader_.is_reading()) return;  // a later close() or the destructor does the rest
     if (was_kept && !wal_.is_in_place()) {
         if (const auto wal = wal_.stat(); wal && wal->bytes > limits::kLargeFileBytes)
             destroy_in_background(std::exchange(wal_, {}));

@@ -20,6 +20,7 @@
 #include "replicator/base/instant.h"
 #include "replicator/group/directory.h"
 #include "replicator/group/pack.h"
+#include "replicator/group/threads/bounded_reader.h"
 
 namespace tanist {
 
@@ -61,6 +62,8 @@ class FileView {
     // Also pins an open file, and recovers what a killed program left.
     Status refresh_steadily();
     const std::string& path() const { return path_; }
+    // Reads the file and its WAL. While a read is overdue, refresh() and hold() fail, too.
+    BoundedReader& reader() const { return reader_; }
     const FilePlace& place() const { return place_; }
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }
@@ -91,7 +94,7 @@ class FileView {
     // Ignores the WAL. Returns the number of bytes that the file has.
     Result<size_t> read_in_file(uint32_t pgno, MutableBytes image);
     // The same, but check() does not cover it. So the bytes may be of a later state.
-    Result<size_t> peek(uint64_t at, MutableBytes out) const { return file_.read_at(at, out); }
+    Result<size_t> peek(uint64_t at, MutableBytes out) { return reader_.read_at(file_, at, out); }
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
     // As given to commit_moved(); 0 from an earlier version. Nothing: the database was not moved.
     Result<std::optional<int64_t>> successor();
@@ -133,6 +136,7 @@ class FileView {
 
   private:
     Status open_files(uint64_t inode);
+    Status read_wal(uint64_t at, MutableBytes out) const;
     Result<WalHeader> read_wal_header() const;  // busy: it is not that of `place_`
     Status read_wal_state();
     Status read_file_state(LockKind users);
@@ -160,6 +164,7 @@ class FileView {
     File file_;
     File wal_;
     File index_;
+    mutable BoundedReader reader_;  // ends before the files
     std::unique_ptr<SqliteHandle> connection_;
     std::future<Result<std::unique_ptr<SqliteHandle>>> recovery_;
     std::future<void> write_back_;

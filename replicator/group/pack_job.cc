@@ -85,6 +85,7 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, con
     KnownFile from = known;
     if (resumes) from.place = earlier.place;
     job.suspects_ = TANIST_TRY(suspect_pages(view, pack, job.file_, from, view.pages()));
+    TANIST_TRY(view.reader().refuse_if_overdue());  // an unread frame makes every page a suspect
     if (resumes) {
         std::ranges::set_union(std::exchange(job.suspects_, {}), earlier.pages,
                                std::back_inserter(job.suspects_));
@@ -133,9 +134,9 @@ Status PackJob::compare(Pack& pack, FileView& view) {
     Bytes base;
     std::vector<PageHash> hashes;
     const size_t end = std::min(suspects_.size(), compared_ + kStepBytes / file_.page_bytes);
-    for (; compared_ < end; ++compared_) {
+    Status read = ok_status();
+    for (; compared_ < end && (read = view.read(suspects_[compared_], image)); ++compared_) {
         const uint32_t pgno = suspects_[compared_];
-        TANIST_TRY(view.read(pgno, image));
         base.clear();
         if (pgno <= file_.pages) {
             TANIST_TRY(pack.read(file_, pgno, packed, &base));
@@ -155,7 +156,7 @@ Status PackJob::compare(Pack& pack, FileView& view) {
         if (!is_new_) hashes.push_back(LastChanges::hash_of(pgno, image));
     }
     last_changes_.record(hashes, view.pages());
-    return view.check();
+    return read ? view.check() : read;
 }
 
 // If no WAL names the changed pages, they may be of a restore that no event has reported. A replica

@@ -31,7 +31,7 @@ class PackJob {
     void reuse(const PackedFile& unfinished) {
         if (is_new_ && unfinished.page_bytes == file_.page_bytes) file_.id = unfinished.id;
     }
-    // True: the pack has the view's state.
+    // True: the pack has the view's state. After an overdue read of the view the job may go on.
     Result<bool> step(Pack& pack, FileView& view);
 
     const PackedFile& file() const { return file_; }

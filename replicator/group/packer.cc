@@ -133,6 +133,7 @@ void Packer::run() {
             if (boot_now() >= stamps_due_) {
                 compare_stamps();
                 ledger_.set_problem(".files", restore_own_files());
+                ledger_.set_problem(".hangs", check_reads(kHangIsProblemAfter));
             }
             listen();
             if (until_due() <= 0ns) round();
@@ -329,12 +330,13 @@ Status Packer::pack_what_is_due() {
 std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
     const Instant now = examined_until_ = boot_now();
     std::map<Queue, DueFiles> due;
-    jobs_ = in_background_ = round_files_ = 0;
+    jobs_ = in_background_ = overdue_reads_ = round_files_ = 0;
     unfinished_.clear();
     for (const auto& [name, work] : work_) {
         jobs_ += work.job.has_value();
         in_background_ +=
             work.view.writes_back() || work.view.recovers() || is_running(work.saving);
+        overdue_reads_ += work.view.reader().is_reading();
         if (work.job ? work.job->is_new() : work.unfinished.id != 0) unfinished_.insert(name);
         if (work.due > now) continue;
         if (!work.job) examined_until_ = std::min(examined_until_, work.due);
@@ -487,9 +489,9 @@ Status Packer::flush(Nanos patience) {
 // The operator may have removed the cause a moment ago.
 Status Packer::may_drain() {
     const auto lock = enter();
-    // A drain may read that file, too, and writers would wait meanwhile.
-    if (is_running(overdue_comparison_) && boot_now() - comparison_began_ >= kHangStopsDrainAfter)
-        return refused(hangs(compared_views_.back().path()).message);
+    // A drain may need such a file, and writers would wait meanwhile.
+    if (const Status read = check_reads(kHangStopsDrainAfter); !read)
+        return refused(read.error().message);
     if (!leads_.load() || refuse_unpacked_commits()) return ok_status();
     scan_due_ = {};
     for (auto& [name, work] : work_) touch(name);

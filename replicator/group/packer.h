@@ -2,8 +2,9 @@
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, one for comparisons, and at most four more for checkpoints,
-// recoveries, saves and catch-ups. Any other thread may call the public functions.
+// The packer has one thread, and a Worker for comparisons and for pages that are not cached. Each
+// overdue read keeps a thread. At most four more serve checkpoints, recoveries, saves and
+// catch-ups. Any other thread may call the public functions.
 #pragma once
 
 #include <deque>
@@ -147,6 +148,7 @@ class Packer {
     void compare_stamps();
     void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
+    Status check_reads(Nanos longest) const;
     void close_compared_views();
     void compare_step(const std::shared_ptr<Pack>& pack);
     void compared(const ComparisonQueue::Turn& turn, uint32_t pages, const Result<bool>& is_equal,
@@ -172,6 +174,7 @@ class Packer {
     void drop_job(Work& work);
     const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
+    void wait_for_disk(const std::string& name, Work& work, Instant since);
     void retry(const std::string& name, Work& work, const Error& error);
     void report_unmarked(Error why);
     Status set_mark(const std::string& name, FileView& view, bool marked);
@@ -220,6 +223,7 @@ class Packer {
     bool awaited_goes_first_ = true;  // alternates with each long step
     size_t jobs_ = 0;
     size_t in_background_ = 0;
+    size_t overdue_reads_ = 0;
     Gate gate_ = Gate::closed;
     bool draining_ = false;
     struct {

@@ -22,9 +22,11 @@ constexpr Nanos kReportAfter = 1s;
 constexpr Nanos kAfterDamageLeast = 500ms;
 constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kSavePoll = 10ms;
+constexpr Nanos kReadPatience = 10ms;  // of one step
 constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr int kBrokenReadsMax = 3;
 constexpr size_t kLongJobsMax = 32;     // and as many again for files whose commits wait
+constexpr size_t kOverdueReadsMax = 8;  // each has a thread; then the packer waits for the disk
 constexpr size_t kInBackgroundMax = 2;  // checkpoints, recoveries and saves
 
 // The longer something has lasted, the less it matters when its end is seen.
@@ -112,7 +114,10 @@ Status Packer::advance_or_retry(const std::string name) {
     const Status advanced = is_believed ? work.failure : advance(name, work);
     if (advanced) return advanced;
     if (!pack_->failed()) {
-        retry(name, work, advanced.error());
+        if (const std::optional<Instant> since = work.view.reader().overdue_since())
+            wait_for_disk(name, work, *since);
+        else
+            retry(name, work, advanced.error());
         return ok_status();
     }
     if (is_damage(advanced.error())) {
@@ -130,6 +135,11 @@ Status Packer::advance_or_retry(const std::string name) {
 }
 
 Status Packer::advance(const std::string& name, Work& work) {
+    BoundedReader& reader = work.view.reader();
+    const bool has_waited = reader.overdue_since().has_value();
+    const Nanos patience = overdue_reads_ < kOverdueReadsMax ? kReadPatience : Nanos::max();
+    TANIST_TRY(reader.begin_step(worker_, patience));
+    if (has_waited && work.failing_since.ns == 0) ledger_.set_problem(name, ok_status());
     if (behind_.contains(name) && !TANIST_TRY(catch_up(name))) {
         if (!ledger_.problems().contains(name))
             ledger_.set_problem(
@@ -378,6 +388,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
 
 Status Packer::finish_job(const std::string& name, Work& work) {
     FileView& view = work.view;
+    view.reader().end_step();  // the next reads cannot be repeated
     const PackJob job = std::move(*std::exchange(work.job, {}));
     const KnownFile before = ledger_.get(name);
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
@@ -506,6 +517,18 @@ Status Packer::forget(const std::string& name, Work& work) {
     return ok_status();
 }
 
+// The job stays, because a slow disk would otherwise never let it end.
+void Packer::wait_for_disk(const std::string& name, Work& work, Instant since) {
+    overdue_reads_ += since >= round_at_;
+    if (!work.job) {
+        work.changed = true;
+        work.view.unpin();
+    }
+    work.due = next_poll(since);
+    if (boot_now() - since >= kHangIsProblemAfter)
+        ledger_.set_problem(name, hangs(work.view.path()));
+}
+
 void Packer::retry(const std::string& name, Work& work, const Error& error) {
     work.broken_reads += work.job.has_value();
     const PackedFile unfinished =
@@ -539,6 +562,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     const std::string path = layout_.path_of(name);
     if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
     if (!ledger_.refuse_if_served(name) || is_write_protected(path)) return ok_status();
+    view.reader().end_step();
     Status viewed = view.refresh();
     if (!viewed && (marked || known.marked)) viewed = view.hold();
     if (!viewed) {

@@ -248,15 +248,9 @@ Nanos Packer::compare_pages() {
         const Nanos worked = std::max(boot_now() - comparison_began_, kComparisonLongest);
         comparison_due_ = boot_now() + background_pause(worked, kComparisonPauseMost);
     };
-    if (is_running(overdue_comparison_)) {
-        const Nanos waited = boot_now() - comparison_began_;
-        if (waited >= kHangIsProblemAfter)
-            ledger_.set_problem(".comparing", hangs(compared_views_.back().path()));
-        return waited / 4;
-    }
+    if (is_running(overdue_comparison_)) return (boot_now() - comparison_began_) / 4;
     if (overdue_comparison_.valid()) {
         overdue_comparison_.get()();
-        ledger_.set_problem(".comparing", ok_status());
         pause();
     }
     if (is_running(long_catch_up_.outcome)) return kComparisonPauseMost;  // it has a connection
@@ -280,6 +274,19 @@ Nanos Packer::compare_pages() {
              boot_now() - now < kComparisonLongest);
     pause();
     return comparison_due_ - boot_now();
+}
+
+// Fails if a read has been running for `longest`. The node cannot stop until that read ends.
+Status Packer::check_reads(Nanos longest) const {
+    const Instant now = boot_now();
+    if (is_running(overdue_comparison_) && now - comparison_began_ >= longest)
+        return hangs(compared_views_.back().path());
+    for (const auto& [name, work] : work_) {
+        const BoundedReader& reader = work.view.reader();
+        if (reader.is_reading() && now - *reader.overdue_since() >= longest)
+            return hangs(work.view.path());
+    }
+    return ok_status();
 }
 
 // The packer may have connected to the file during an overdue step.

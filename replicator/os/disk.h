@@ -23,6 +23,12 @@ void overwrite_in_place(const File& empty);
 void set_attribute(int fd, const char* name, const std::string& value);
 Result<std::string> read_attribute(const std::string& path, const char* name);
 
+// Reads without waiting for the data, by RWF_NOWAIT of preadv2(2). `out` is complete only with
+// `yes`. unknown: the file system cannot tell, as tmpfs and FUSE. The kernel may begin a readahead,
+// which may wait for the file's block map.
+enum class Cached { yes, no, unknown };
+Cached read_cached(const File& file, uint64_t offset, MutableBytes out);
+
 // Writes large ranges of a new file with O_DIRECT, which saves a copy and evicts nothing. If the
 // file system refuses that, or a range is not aligned, the write goes through the cache. One thread
 // uses an object; several objects may write different ranges of one file.

@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/statfs.h>
+#include <sys/uio.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -25,6 +26,14 @@ bool is_on_btrfs(const File& file) {
 }
 
 }  // namespace
+
+// A short read does not prove the end of the file.
+Cached read_cached(const File& file, uint64_t offset, MutableBytes out) {
+    const iovec piece{out.data(), out.size()};
+    const ssize_t got = ::preadv2(file.fd(), &piece, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+    if (got < 0) return errno == EAGAIN ? Cached::no : Cached::unknown;
+    return static_cast<size_t>(got) == out.size() ? Cached::yes : Cached::no;
+}
 
 // A buffer of huge pages reaches the disk in few requests.
 constexpr std::align_val_t kHugePage{2u << 20};

@@ -1,4 +1,4 @@
-// The fields of page 1 of a database that Tanist reads. Source:
+// The fields of page 1 of a database that Tanist uses. Source:
 // https://www.sqlite.org/fileformat2.html#storage
 #pragma once
 
@@ -19,6 +19,7 @@ inline constexpr size_t kSchemaCookieAt = 40;
 inline constexpr unsigned char kWalModeVersion = 2;
 // The write version of what `tanist move` leaves behind. It is read-only in every role.
 inline constexpr unsigned char kWriteVersionMoved = 4;
+inline constexpr size_t kSuccessorAt = 128;  // 8 bytes in the unused space of that page 1
 
 using DatabaseHeader = std::array<uint8_t, 100>;
 
@@ -34,6 +35,24 @@ inline std::optional<uint32_t> used_pages_in(ByteView header) {
     const uint32_t count = load_be32(&header[28]);
     if (count == 0 || load_be32(&header[24]) != load_be32(&header[92])) return std::nullopt;
     return count;
+}
+
+// Turns page 1 into that of an empty database which `tanist move` leaves behind. Source:
+// https://www.sqlite.org/fileformat2.html#b_tree_pages
+inline Bytes moved_page_1(Bytes image, int64_t successor) {
+    constexpr size_t kHeaderBytes = sizeof(DatabaseHeader);
+    const size_t page_bytes = image.size();
+    image.resize(kHeaderBytes);
+    image.resize(kSuccessorAt);
+    ByteWriter(image).u64(successor);
+    image.resize(page_bytes);
+    image[kWriteVersionAt] = kWriteVersionMoved;
+    store_be32(&image[28], 1);                                           // pages
+    for (const size_t at : {32, 36, 52, 64}) store_be32(&image[at], 0);  // free list, auto_vacuum
+    store_be32(&image[40], load_be32(&image[40]) + 1);                   // schema cookie
+    image[kHeaderBytes] = 0x0D;                                          // a table's leaf
+    store_be32(&image[kHeaderBytes + 3], (image.size() - image[20]) & 0xFFFF);  // without cells
+    return image;
 }
 
 // SQLite's cksumvfs reserves 8 bytes of each page. A write without that VFS spoils the checksum.

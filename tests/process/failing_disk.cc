@@ -24,6 +24,7 @@
 #include <fnmatch.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <array>
@@ -140,6 +141,11 @@ extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
     const ssize_t bytes = pread64(fd, out, count, offset);
     std::memcpy(out, early.data(), early.size());
     return bytes;
+}
+
+// The file system cannot tell what is cached, so pread follows. A page that hangs is not cached.
+extern "C" ssize_t preadv2(int fd, const iovec*, int, off_t, int) {
+    return fail(is_ordered("TANIST_OWN_READS_HANG", path_of(fd)) ? EAGAIN : EOPNOTSUPP);
 }
 
 extern "C" ssize_t pwrite64(int fd, const void* in, size_t count, off_t offset) {

@@ -49,7 +49,8 @@ if(TARGET manual)
            writes_no_removed_wal hides_no_copy_from own_checkpoint_hides_no_copy
            two_threads_load two_threads_that_start fence_names_who_must_reopen
            engine_thread_that_finds engine_thread_sets
-           a_comparison_ends_as daily_pass_finds daily_pass_waits creates_no_other)
+           a_comparison_ends_as daily_pass_finds daily_pass_waits creates_no_other
+           hanging_read_of_a_wal)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})

@@ -5,6 +5,7 @@
 #include <random>
 
 #include "replicator/base/hash.h"
+#include "replicator/group/file_copy.h"
 #include "tests/support/stock_sqlite.h"
 #include "tests/support/temp_dir.h"
 
@@ -98,6 +99,21 @@ TEST_CASE_FIXTURE(Packed, "pack job: a small change does not wait for the merge 
     change("UPDATE t SET n = 2000 WHERE rowid % 100 = 0");
     run_job();
     CHECK(file().merging);
+    CHECK(has_published_state());
+}
+
+TEST_CASE_FIXTURE(Packed, "pack job: overdue reads leave out no page") {
+    change(kRewrite);
+    REQUIRE((view.refresh().ok() && sync_database(path).ok()));
+    PackJob job = PackJob::begin(*pack, view, "x.db", {}, {}).value();
+    drop_from_cache(File::open_unchecked(path, File::Mode::read).value().fd(), 0, view.bytes());
+    Worker worker;
+    for (Result<bool> done = false; !done || !*done;) {
+        if (view.reader().begin_step(worker, Nanos(0))) done = job.step(*pack, view);
+        REQUIRE((done.ok() || view.reader().overdue_since()));
+    }
+    view.reader().end_step();
+    published = hash_of(view.pages(), [&](auto... page) { return view.read(page...); });
     CHECK(has_published_state());
 }
 

@@ -1,0 +1,41 @@
+// Reads one database for a thread that serves many. That thread reads what the kernel has
+// cached, and a Worker reads the rest. If a step has waited too long for the disk, its read becomes
+// overdue and the step fails. The read goes on, so a later step finds the page in the cache.
+//
+// One calling thread at a time.
+#pragma once
+
+#include <optional>
+
+#include "replicator/group/threads/worker.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+
+class BoundedReader {
+  public:
+    // The next reads wait for `patience` together. Nanos::max(): each waits until it ends.
+    // Errors: busy while a read is overdue; then once the error of that read.
+    Status begin_step(Worker& worker, Nanos patience);
+    void end_step() { patience_ = Nanos::max(); }
+
+    // As File::read_at(). Also busy: this read or an earlier one is overdue.
+    // Requires: `file` stays open while is_reading(). The destructor waits for that read.
+    Result<size_t> read_at(const File& file, uint64_t at, MutableBytes out);
+
+    // When the overdue read began. It counts until begin_step() has seen its end.
+    std::optional<Instant> overdue_since() const;
+    Status refuse_if_overdue() const;
+    bool is_reading() const;
+
+  private:
+    Worker* worker_ = nullptr;
+    Nanos patience_ = Nanos::max();
+    std::string path_;
+    Instant began_;
+    Bytes image_;  // belongs to the worker during a read, as does `got_`
+    Result<size_t> got_ = size_t{0};
+    std::future<Worker::Then> overdue_;
+};
+
+}  // namespace tanist
