@@ -145,6 +145,7 @@ Status ApplyLoop::may_replace_file() const {
 Status ApplyLoop::begin_anew(const std::string& happened) {
     TANIST_TRY(may_replace_file());
     shared_.control->applied_lsn.store(0);  // or tanist_wait would vouch for this file
+    saved_at_.reset();
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(Topic::database, not_ours_);  // until the sync is installed

@@ -102,10 +102,10 @@ class ApplyLoop {
     RateLimit repairs_{500ms};   // after a failed fsync or read
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
-    bool stuck_ = false;              // the net thread was told that a sync is needed
-    LogPoint saved_at_;               // by save_former_state()
-    bool hold_stopped_sync_ = false;  // the problem says so
-    bool retry_ = false;              // the last apply failed, but may succeed later
+    bool stuck_ = false;                // the net thread was told that a sync is needed
+    std::optional<LogPoint> saved_at_;  // by save_former_state()
+    bool hold_stopped_sync_ = false;    // the problem says so
+    bool retry_ = false;                // the last apply failed, but may succeed later
     FullDiskPause apply_pause_;
     FullDiskPause maintain_pause_;
     bool polls_readers_ = false;    // this turn has left records for waits_for_readers()

@@ -149,13 +149,21 @@ void ApplyLoop::sync_failed(const Error& error) {
 // The cause of a sync may be an accident with the primary's file, and this may be the last good
 // state. Commits may wait for this replica, so the sync goes on without a copy.
 void ApplyLoop::save_former_state() {
-    const bool is_delayed = shared_.settings.apply_delay != 0s;
-    if (is_delayed && applier_ && shared_.layout.is_group())
+    const bool is_delayed = applier_ && shared_.settings.apply_delay != 0s;
+    if (is_delayed && shared_.layout.is_group())
         shared_.control.set_notice(Topic::lag, kLagHasEnded);
-    if (shared_.layout.is_group() || !applier_ || shared_.installing.load() ||
+    if (shared_.layout.is_group() || shared_.installing.load() ||
         (!is_delayed && shared_.settings.keep_removed == 0s))
         return;
-    Result<PageReader> pages = PageReader::open(applier_->handle());
+    // Another program may have made the file, so that no applier has it.
+    std::unique_ptr<SqliteHandle> other;
+    if (!applier_) {
+        if (intent_.fsync_failed() || is_missing_or_empty(shared_.layout.db)) return;
+        auto opened = SqliteHandle::open(shared_.api, shared_.layout.db, {});
+        if (!opened) return;
+        other = std::move(*opened);
+    }
+    Result<PageReader> pages = PageReader::open(applier_ ? applier_->handle() : *other);
     if (!pages) return;  // the sync repairs that
     const SyncProgress sync = sink_->progress();
     const uint64_t bytes = bytes_of(*pages);
@@ -193,9 +201,10 @@ void ApplyLoop::try_install() {
     if (!sink_ || stop_sync_if_held() || !end_) return;
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
+    if (const Status ours = refuse_foreign_database(); !ours) return sync_failed(ours.error());
     save_former_state();
     if (stop_sync_if_held()) {  // the copy may have taken minutes
-        saved_at_ = {};         // and may expire before the release
+        saved_at_.reset();      // and may expire before the release
         if (shared_.settings.apply_delay != 0s) shared_.control.set_notice(Topic::lag, "");
         return;
     }
@@ -214,6 +223,7 @@ void ApplyLoop::try_install() {
     reader_.reset();
     end_.reset();
     retry_ = false;
+    saved_at_.reset();
     installed_ = *installed;
     // The sync's log may have a held-back commit at the LSN that was settled in the earlier log.
     shared_.committed_lsn.store(0);
