@@ -464,7 +464,7 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
         if (arguments.replace) {
             return Error{Errc::refused, layout.db +
                                             " is the primary of its cluster and is never "
-                                            "overwritten; choose another path"};
+                                            "overwritten; to serve it, remove --replace"};
         }
         return std::nullopt;
     }

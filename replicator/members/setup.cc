@@ -187,7 +187,10 @@ Result<NodeFile> set_up_primary(const Layout& layout) {
 
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     const NodeFile node = TANIST_TRY(find_node(layout));
-    if (node.role == Role::replica) return settle(layout, node);
+    if (node.role == Role::replica) {
+        if (replace) TANIST_TRY(replace_file(layout.replace(), {}));
+        return settle(layout, node);
+    }
     if (node.role == Role::witness)
         return refused(layout.db + " is a witness; choose another path");
     if (node.role != Role::unknown) {
@@ -208,6 +211,7 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     for (const char* suffix : {"", "-wal", "-shm", "-journal"}) {
         if (path_exists(layout.db + suffix)) TANIST_TRY(make_private(layout.db + suffix));
     }
+    if (replace) TANIST_TRY(replace_file(layout.replace(), {}));
     return finish(layout, new_node(Role::replica));
 }
 

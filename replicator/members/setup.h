@@ -31,7 +31,7 @@ Result<NodeFile> keep_directory(const Layout& layout);
 // refuse_copy(). invalid: as check_place().
 Result<NodeFile> set_up_primary(const Layout& layout);
 // refused: the path holds a primary, or a database that is not a replica. With `replace` such a
-// database will be overwritten.
+// database will be overwritten; Layout::replace() keeps that permission for the first sync.
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace = false);
 // Sets up a voter without data: a directory and no database. refused: the path is in use.
 Result<NodeFile> set_up_witness(const Layout& layout);

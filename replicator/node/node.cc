@@ -82,6 +82,8 @@ Status Node::open() {
     if (found && found->role == Role::witness) found = set_up_witness(layout_);
     if (found && found->role != Role::replica) found = keep_directory(layout_);  // notes a restore
     if (!found) return std::move(found).error();
+    if (options_.replace)
+        note(NoteLevel::warning, "remove --replace after the first sync: a primary refuses it");
     ship_lock_ = TANIST_TRY(ShipLock::take(layout_.ship_lock()));
     // A killed process may have renamed files here. They must be durable from now on.
     TANIST_TRY(sync_directory(layout_.directory));

@@ -35,6 +35,7 @@
 //   differs       the database differed from its primary's  status/differences.h
 //   hold          replica: an operator stopped applying     config/state/hold.h
 //   intent        replica: the LSN of the database          apply/intent.h
+//   replace       replica: its first sync may overwrite     members/setup.h
 //   layer         on overlayfs: readers see the files' copy members/setup.h
 //   waited        a commit has waited for replicas          shm/waited.h
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
@@ -120,6 +121,7 @@ struct Layout {
     std::string differs() const { return directory + "/differs"; }
     std::string hold() const { return directory + "/hold"; }
     std::string intent() const { return directory + "/intent"; }
+    std::string replace() const { return directory + "/replace"; }
     std::string recent_pages() const { return directory + "/recent-pages"; }
     std::string diverged() const { return directory + "/diverged"; }
     std::string asks() const { return directory + "/asks"; }

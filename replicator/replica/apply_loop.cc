@@ -140,6 +140,22 @@ Status ApplyLoop::may_replace_file() const {
         "; reboot to repair it, or to end its lag, stop tanistd and move that file away");
 }
 
+// A program may make its database at the path after the first start has found that path empty.
+// Every file that a sync has begun to write has an intent.
+Status ApplyLoop::refuse_foreign_database() {
+    const Layout& layout = shared_.layout;
+    if (applier_ || TANIST_TRY(intent_.read())) return ok_status();
+    const bool is_foreign =
+        TANIST_TRY(stat_if_there(layout.db)).bytes != 0 && !TANIST_TRY(is_there(layout.replace()));
+    const std::string sentence =
+        layout.db +
+        " holds another database, so this replica takes no sync; move that file away, or start "
+        "tanistd with --replace; to make it a primary, stop tanistd and remove " +
+        layout.directory;
+    shared_.control.set_problem(Topic::database, is_foreign ? sentence : "");
+    return is_foreign ? refused(sentence) : ok_status();
+}
+
 // From here on only a sync can continue, also after a restart. The file may be a copy with all its
 // commits, so the intent keeps their last point for TailCheck.
 Status ApplyLoop::begin_anew(const std::string& happened) {
@@ -322,6 +338,7 @@ void ApplyLoop::run() {
         if (unpacker_ && applier_ && !syncing_ && published == publications_) publish_applied();
         const bool idle = has_rested();
         maintain_former_readers();
+        if (idle) static_cast<void>(refuse_foreign_database());  // for the status
         if (applier_ && !syncing_) maintain_database(idle);
         if (applier_ && !syncing_) maintain(idle);
         end_turn();

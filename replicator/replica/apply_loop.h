@@ -73,6 +73,7 @@ class ApplyLoop {
     void maintain_former_readers();
     int64_t intent_written_ns() const;
     Status may_replace_file() const;
+    Status refuse_foreign_database();
     Status begin_anew(const std::string& happened);
     Result<std::string> why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);

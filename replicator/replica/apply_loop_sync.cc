@@ -62,6 +62,7 @@ Result<std::string> save_at_log_end(const ReplicaShared& shared) {
 void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     sync_number_ = command.number;
     if (!syncing_) apply_what_is_due();
+    if (const Status ours = refuse_foreign_database(); !ours) return sync_failed(ours.error());
     // Readers that have the lost files open would mix them with the new ones.
     if (wal_is_lost_ && file_.others())
         return sync_failed(
