@@ -547,8 +547,9 @@ Result<int> serve(Arguments& arguments) {
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
     }
     if (node.role == Role::unknown) {
-        node = TANIST_TRY(arguments.witness ? set_up_witness(layout)
-                                            : become_new_replica(layout, arguments.replace));
+        node = TANIST_TRY(arguments.witness
+                              ? set_up_witness(layout)
+                              : become_new_replica(layout, arguments.replace, arguments.patterns));
     }
     TANIST_TRY(leave_image_layer(layout, node.role));
     std::optional<File> place;

@@ -212,8 +212,10 @@ Status await_answer(const Layout& layout, const Control& control, const std::str
 
 }  // namespace
 
-Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix) {
-    const Patterns patterns = TANIST_TRY(Patterns::read(layout));
+Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix,
+                                            const Patterns& more) {
+    const Patterns own = TANIST_TRY(Patterns::read(layout));
+    const Patterns patterns = TANIST_TRY(own.with(more));
     std::vector<std::string> names;
     for (const std::string& directory : patterns.directories()) {
         TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
@@ -315,8 +317,9 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
     return uint64_t{packed->pages} * packed->page_bytes;
 }
 
-Status refuse_databases(const Layout& layout) {
-    const Result<std::vector<std::string>> names = list_files(layout);
+Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured) {
+    const Result<std::vector<std::string>> names =
+        list_files(layout, "", configured.value_or(Patterns()));
     if (!names || names->empty()) return names ? ok_status() : names.error();
     return refused(layout.root() + " holds " + names->front() +
                    "; choose an empty directory, make it a primary with tanist "

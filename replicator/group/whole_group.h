@@ -10,8 +10,9 @@
 
 namespace tanist {
 
-// The names of the files that the group's patterns match, once `suffix` is taken off.
-Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix = "");
+// The names of the files that the group's patterns or `more` match, once `suffix` is taken off.
+Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix = "",
+                                            const Patterns& more = {});
 // Makes the pack of a primary from its files, unless it has one. The pack gets its name when it is
 // complete, so no replica ever takes a part of it for the whole. Requires: the group's directory.
 Status make_pack(const SqliteApi& api, const Layout& layout);
@@ -30,7 +31,7 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
 // not_found: the pack has no database of this name.
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
 // refused: the directory has a database that a replica or a restore would displace.
-Status refuse_databases(const Layout& layout);
+Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured = {});
 
 // Call before a new cluster makes the files the truth. A replica's pack may have commits that its
 // files lack. If all databases of that pack are missing, extracts them. refused: a database differs

@@ -31,11 +31,15 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
 
 }  // namespace
 
-Result<NodeFile> become_new_replica(const Layout& layout, bool replace) {
+Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
+                                    const std::optional<Patterns>& patterns) {
     if (TANIST_TRY(read_restored_mark(layout.db)).unchanged) return follow_with_restored(layout);
     if (layout.is_group() && !replace && !holds_replica(layout.db))
-        TANIST_TRY(refuse_databases(layout));
-    return set_up_replica(layout, replace || holds_replica(layout.db));
+        TANIST_TRY(refuse_databases(layout, patterns));
+    NodeFile node = TANIST_TRY(set_up_replica(layout, replace || holds_replica(layout.db)));
+    // The extension then refuses writes to these files before the first sync, too.
+    if (patterns) TANIST_TRY(patterns->write(layout));
+    return node;
 }
 
 Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
@@ -43,7 +47,7 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
                                     const std::optional<Patterns>& patterns) {
     if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica &&
         !path_exists(layout.restoring()))
-        TANIST_TRY(refuse_databases(layout));
+        TANIST_TRY(refuse_databases(layout, patterns));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
         if (layout.is_group() && node.role == Role::unknown && holds_replica(layout.db)) {
             return refused(
