@@ -251,7 +251,8 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     left_stat_ = {.bytes = (*stop)->db_bytes,
                   .device = file_lock_.id().device,
                   .inode = (*stop)->db_inode,
-                  .modified_ns = (*stop)->db_modified_ns};
+                  .modified_ns = (*stop)->db_modified_ns,
+                  .changed_ns = (*stop)->db_changed_ns};
     if (change == FileChange::unknown) left_stat_ = {};  // the next attach logs the gap
     left_sample_ = overwrites_->sample();
     left_at_ns_ = file_clock_ns();
@@ -423,7 +424,9 @@ bool CaptureLoop::is_wanted() {
         changed_at_ = boot_now();
         return false;
     }
-    if (!same_file_state(*found, left_stat_)) return has_settled(*found);
+    // After cp -p, only the inode's time of change may differ.
+    if (!same_file_state(*found, left_stat_) || found->changed_ns != left_stat_.changed_ns)
+        return has_settled(*found);
     changed_at_ = {};
     return is_asked_for() || other_name_ == OtherName::writes || path_exists(db + "-wal");
 }
