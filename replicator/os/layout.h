@@ -19,7 +19,7 @@
 //   ship.lock     flock: the engine of this database        peer/local/ship_lock.h
 //   log/          the replication log; log/next: of a sync  log/log.h, sync/sync_log.h
 //   base/         pages of a delta sync in progress         sync/staging.h
-//   clean-stop    primary: file times at a clean stop       primary/capture/
+//   clean-stop    primary: file times at a clean stop       log/clean_stop.h
 //   changed       primary: a program wrote past SQLite      primary/capture/
 //   misfit        primary: the file did not fit its WAL     primary/recovery/
 //   log-damaged/  replica: a log that was set aside         replica/replica_state.cc

@@ -7,6 +7,7 @@
 #include "replicator/archive/plan.h"
 #include "replicator/authority/self_test.h"
 #include "replicator/config/commit_settings.h"
+#include "replicator/log/clean_stop.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
@@ -30,6 +31,22 @@ std::string engine_command(const Layout& layout) {
     return "start its service, or: tanistd --engine --db " + layout.argument();
 }
 
+// A restore by mv or cp -p brings an old time, so the file is compared with the engine's note.
+void find_replaced(const Layout& layout, const LastChange& last, Findings& findings) {
+    const Result<Bytes> note = read_file(layout.clean_stop(), kCleanStopBytesMax);
+    const std::optional<CleanStop> stop = note ? decode_clean_stop(*note) : std::nullopt;
+    const Result<FileStat> file = stat_path(layout.db);
+    if (!stop || stop->log_end.position < last.position || !file) return;
+    const bool is_other = file->inode != stop->db_inode || file->bytes != stop->db_bytes ||
+                          file->modified_ns != stop->db_modified_ns;
+    if (!is_other && file->changed_ns == stop->db_changed_ns) return;
+    findings.push_back(
+        {"engine", is_other ? FindingLevel::fail : FindingLevel::warn,
+         is_other ? "the database was replaced after its log, so its copies may differ"
+                  : "chmod, chown, ln or cp -p has changed the database, so its copies may differ",
+         engine_command(layout)});
+}
+
 void find_unlogged(const Layout& layout, const LastChange& last, Findings& findings) {
     if (layout.is_group()) {
         if (const Status packed = refuse_stale_pack(layout); !packed)
@@ -43,7 +60,8 @@ void find_unlogged(const Layout& layout, const LastChange& last, Findings& findi
     const int64_t stopped_ns = written_ns(layout.clean_stop());
     const int64_t logged_ns = std::max(last.time_ns, stopped_ns);
     const bool has_frames = written_ns(layout.db + "-wal") > logged_ns;
-    if (logged_ns == 0 || (!has_frames && written_ns(layout.db) <= logged_ns)) return;
+    if (logged_ns == 0 || (!has_frames && written_ns(layout.db) <= logged_ns))
+        return find_replaced(layout, last, findings);
     // Without a clean stop, a mere checkpoint writes the file, too.
     const bool is_sure = has_frames || stopped_ns + kFileClockLagNs >= last.time_ns;
     findings.push_back({"engine", is_sure ? FindingLevel::fail : FindingLevel::warn,
@@ -280,10 +298,11 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                    Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
     if (replicas.empty()) {
-        findings.warns(
-            "replicas", "there is none: nothing is replicated",
-            "tanistd --db replica.db --listen tcp://127.0.0.1:7401, then: tanist members add " +
-                layout.argument() + " tcp://127.0.0.1:7401");
+        const std::string place = layout.is_group() ? "replica/" : "replica.db";
+        findings.warns("replicas", "there is none: nothing is replicated",
+                       "tanistd --db " + place +
+                           " --listen tcp://127.0.0.1:7401, then: tanist members add " +
+                           layout.argument() + " tcp://127.0.0.1:7401");
     }
     for (const PolledStatus& said : poll_status(layout, Settings{}, replicas, kPollPatience)) {
         const std::string& endpoint = said.endpoint;

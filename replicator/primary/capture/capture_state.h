@@ -9,10 +9,10 @@
 #include <optional>
 #include <string>
 
+#include "replicator/log/clean_stop.h"
 #include "replicator/os/full_disk_pause.h"
 #include "replicator/primary/capture/capture_rule.h"
 #include "replicator/primary/capture/capturer.h"
-#include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture/frame_reader.h"
 #include "replicator/primary/capture/slot_lock.h"
 #include "replicator/primary/capture/wal_pin.h"

@@ -14,7 +14,6 @@ constexpr Nanos kGrantedWriterPatience = 1s;
 constexpr Nanos kGrantedWriterPoll = 1ms;
 constexpr size_t kDbHeaderBytes = 100;
 constexpr int kPinTries = 1000;
-constexpr size_t kCleanStopBytesMax = 4096;
 
 bool names_wal_point(const RecordHeader& record) {
     switch (record.kind) {

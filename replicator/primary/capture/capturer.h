@@ -16,8 +16,8 @@
 #include <string>
 
 #include "replicator/base/result.h"
+#include "replicator/log/clean_stop.h"
 #include "replicator/log/log.h"
-#include "replicator/primary/capture/clean_stop.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/overwrite_watch.h"
 #include "replicator/sqlite/sqlite_handle.h"
