@@ -161,7 +161,14 @@ Result<uint16_t> parse_priority(const std::string& text) {
     return invalid("\"" + text + "\" is no priority: between 0 and 1000");
 }
 
+// Some values read as a switch or as another machine, and would name a directory on this one.
 Status set_archive(Settings& settings, const std::string& text) {
+    const std::array words{"none", "no", "false", "disabled", "on", "yes", "true"};
+    const bool names_host = text.find(':') < text.find('/') && text.find(":/") == std::string::npos;
+    if (names_host || std::ranges::count(words, text) != 0) {
+        return invalid("\"" + text + "\" is no archive; write \"off\", s3://BUCKET/PREFIX, or a " +
+                       "directory of this machine: ./" + text);
+    }
     settings.archive.location.reset();
     if (!text.empty() && text != "off")
         settings.archive.location = TANIST_TRY(parse_location(text));

@@ -83,6 +83,14 @@ archive_timeout = "1h"
     CHECK(settings->archive.timeout == std::chrono::hours(1));
 }
 
+TEST_CASE("settings: an archive that reads as a switch or as another machine is refused") {
+    Settings settings;
+    for (const char* text : {"none", "false", "backup:app", "me@backup:app/db", "backup:/app"})
+        CHECK_FALSE(apply_setting(settings, "archive", text).ok());
+    for (const char* text : {"off", "./none", "./backup:app", "/srv/12:00", "s3://bucket/a:b"})
+        CHECK(apply_setting(settings, "archive", text).ok());
+}
+
 TEST_CASE("settings: an archive_command that does not name the file is refused") {
     Settings settings;
     CHECK(apply_setting(settings, "archive_command", "rsync /db /archive").error().message ==
