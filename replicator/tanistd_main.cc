@@ -409,6 +409,7 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<File> place) {
     NodeOptions options{.db_path = layout.db,
+                        .given_path = arguments.engine ? "" : arguments.db,
                         .settings = settings,
                         .patterns = arguments.patterns.value_or(Patterns()),
                         .replace = arguments.replace,

@@ -131,6 +131,21 @@ void Node::check_log_key() {
     control_->log_seal.store(is_kept ? LogSeal::sealed : LogSeal::key_is_gone);
 }
 
+// A deploy may turn a link in the path to another release. Applications then open another file.
+void Node::check_given_path() {
+    const std::string& given = options_.given_path;
+    if (given.empty() || given == layout_.named()) return;
+    const std::string now = real_path(given);
+    const std::string sentence =
+        now == layout_.named() || now == layout_.db
+            ? ""
+            : given + " leads to " + now + " now, and this daemon replicates only " +
+                  layout_.named() + "; turn the link back, or see \"releases\" in docs/files.md";
+    if (!sentence.empty() && control_.problem(Topic::path).empty())
+        note(NoteLevel::error, "the path leads elsewhere", {{"reason", sentence}});
+    control_.set_problem(Topic::path, sentence);
+}
+
 Status Node::bind() {
     limit_heap_growth(kHeapGrowthBytesMax);
     TANIST_TRY(peer_auth_.open());
@@ -377,6 +392,7 @@ void Node::wait_finished(int wake_fd) {
         report_long_sync(control_, layout_);
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
+        check_given_path();
         role_.stock_connections().maintain(layout_, control_, role());
         // An engine that stands in may lack the service's settings.
         if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);

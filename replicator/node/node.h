@@ -54,6 +54,7 @@ class Node final : RoleHost {
     Status open();
     Status open_log_key();
     void check_log_key();
+    void check_given_path();
     void delete_old_copies(Nanos keep);
     Status bind();
     Status start_threads();

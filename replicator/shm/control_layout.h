@@ -254,6 +254,7 @@ enum class Topic : uint32_t {
     election = 19,    // this node leads, or hears a primary
     disk = 30,        // no sync has been under way for long
     comparison = 33,  // Layout::verified() is written, or a later result has no difference
+    path = 35,        // the service's path leads to this database again
     // Notices.
     restore = 2,          // the former WAL is gone
     rule = 4,             // the settings are stored

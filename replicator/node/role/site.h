@@ -15,6 +15,7 @@ namespace tanist {
 // The arguments of a node.
 struct NodeOptions {
     std::string db_path;
+    std::string given_path = {};  // as a service's operator wrote it, with its links
     Settings settings;
     Patterns patterns = {};  // of a group in --config
     bool replace = false;    // a new replica may overwrite a database that is not a replica

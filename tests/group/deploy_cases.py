@@ -1,0 +1,61 @@
+"""A deploy brings a file with an old time, or turns a link."""
+import shutil
+
+from groups import *
+from sync_cases import A, B, set_up, start
+
+
+def build(value):
+    """As a reproducible build does, this gives each version the same time."""
+    create(f'{value}.built', value), os.utime(f'{value}.built', (10**9, 10**9))
+    return f'{value}.built'
+
+
+@case
+def a_copy_with_the_same_size_and_time_replicates(lab):
+    create(A, 1), set_up(lab)
+    for value in 2, 3, 4:
+        eventually(lambda: not os.path.exists(A + '-wal')), shutil.copy2(build(value), A), shows(B, value)
+
+
+def verdict(lab):
+    return [one['level'] for one in lab.tanist('doctor', A)['findings'] if 'its copies may' in str(one)]
+
+
+@case
+def doctor_sees_an_older_file_while_no_engine_runs(lab):
+    create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a')
+    assert verdict(lab) == []
+    os.chmod(A, 0o600)
+    assert verdict(lab) == ['warn']
+    os.rename(build(2), A)
+    assert verdict(lab) == ['fail']
+
+
+def turn_link(lab, served, to):
+    os.mkdir(to), os.remove('current'), os.symlink(to, 'current')
+    eventually(lambda: f'/{to}' in lab.problems(served) and 'replicates only' in lab.problems(served))
+    os.remove('current'), os.symlink('a', 'current'), eventually(lambda: not lab.problems(served))
+
+
+@case
+def a_service_says_that_its_link_leads_to_another_release(lab):
+    create(A, 1), lab.must('init', A), os.symlink('a', 'current'), lab.serve('a', '--db', 'current/x.db'), turn_link(lab, A, 'next')
+
+
+@case
+def a_service_of_a_group_says_that_its_link_leads_to_another_release(lab):
+    create(A, 1), lab.must('init', 'a'), os.symlink('a', 'current'), lab.serve('a', '--db', 'current/'), turn_link(lab, 'a', 'next')
+
+
+@case
+def a_database_moves_on_to_another_release_with_its_directory(lab):
+    create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a'), os.mkdir('next'), shutil.copy(A, 'next')
+    os.rename(A + '-tanist', 'next/x.db-tanist'), lab.must('init', '--keep', 'next/x.db'), lab.serve('a', '--db', 'next/x.db')
+    insert(lab.waiting('next/x.db'), 2), shows(B, 1, 2)
+
+
+@case
+def doctor_proposes_a_directory_as_the_replica_of_a_group(lab):
+    create(A, 1), lab.must('init', 'a')
+    assert '--db replica/ ' in str(lab.tanist('doctor', 'a'))
