@@ -17,7 +17,6 @@ constexpr Nanos kPollBusy = 50ms;
 constexpr Nanos kPollIdle = 1s;
 constexpr Nanos kLogRetryFirst = 250ms;
 constexpr Nanos kLogRetryLast = 10s;
-constexpr const char* kDiskNote = "/archive-disk";
 constexpr const char* kDiskNoteFails =
     "the file archive-disk cannot be written, so an unmount of the archive may go unnoticed; check "
     "the disk of the database";
@@ -72,7 +71,7 @@ Archiver::Archiver(ArchiverOptions options, Control& control)
     : options_(std::move(options)),
       control_(control),
       store_(open_store(options_.settings.location_for(options_.db), stop_.fd(),
-                        Layout(options_.db).directory + kDiskNote)),
+                        Layout(options_.db).archive_disk())),
       history_(*store_, options_.settings.location_for(options_.db), options_.group, options_.keys),
       schedule_(options_.settings.base_every),
       clock_(options_.settings.keep) {

@@ -147,6 +147,16 @@ Status refuse_unmounted(const Location& archive) {
                    "begin with an empty database");
 }
 
+// An empty archive lets an empty database begin, and every copy would follow that. So the archive
+// must be on its former disk, and the node must have no replicas.
+Status refuse_empty_start(const Layout& layout, const Location& archive) {
+    if (path_exists(layout.archive_disk()))
+        TANIST_TRY(open_store(archive, -1, layout.archive_disk())->list("", ""));
+    if (TANIST_TRY(read_other_members(layout)).empty()) return ok_status();
+    return refused(to_string(archive) + " is empty, and an empty " + layout.db +
+                   " would empty its replicas; promote one of them, or mount the archive's disk");
+}
+
 // The lock is a private file, because any reader of the database's directory could lock that.
 Result<File> wait_for_other_restores(const Layout& layout) {
     TANIST_TRY(check_place(layout));
@@ -254,6 +264,7 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     if (!archive) return archive.error();
     if (archive->histories.empty()) {
+        if (whom != RestoreFor::replica) TANIST_TRY(refuse_empty_start(layout, location));
         note(NoteLevel::warning, "the archive is empty, so nothing is restored",
              {{"archive", to_string(location)}, {"database", layout.db}});
         return Missing::archive_is_empty;

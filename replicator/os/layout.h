@@ -94,6 +94,7 @@ struct Layout {
     std::string settings() const { return directory + "/tanist.toml"; }
     std::string rule() const { return directory + "/rule"; }
     std::string archive_rule() const { return directory + "/archive-rule"; }
+    std::string archive_disk() const { return directory + "/archive-disk"; }
     std::string identity() const { return directory + "/identity"; }
     std::string node() const { return directory + "/node"; }
     std::string members() const { return directory + "/members"; }

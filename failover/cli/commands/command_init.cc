@@ -1,6 +1,7 @@
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/groups.h"
 #include "replicator/base/text/printable.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/group/ledger.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
@@ -37,6 +38,12 @@ Status prepare_database(const Options& options, const Layout& layout) {
             layout.db +
             " is missing, and an empty one would empty its replicas; promote a replica or restore "
             "the file, or to begin anew let the application make it");
+    }
+    if (is_missing_or_empty(layout.db) && path_exists(layout.log()) && !options.create &&
+        TANIST_TRY(read_settings_with_rule(layout)).archive.location) {
+        return refused(layout.db +
+                       " is missing or empty, and its archive would follow an empty one; run "
+                       "tanist restore, or to begin anew say --create");
     }
     if (!path_exists(layout.db) && !options.create) {
         return Error{Errc::not_found, layout.db +
