@@ -113,7 +113,10 @@ class Node final : RoleHost {
     std::vector<std::pair<LinkId, uint64_t>> status_asks_;  // with sessions; of the network thread
     const Site site_;
     AdminCommands commands_{layout_, peer_auth_, orders_};
-    HookRunner hooks_{options_.settings.hooks};  // called by the node thread, or before it runs
+    // Called by the node thread, or before it runs.
+    HookRunner hooks_{options_.settings.hooks, [this](const std::string& failure) {
+                          control_.set_notice(Topic::hook, failure);
+                      }};
     RunningRole role_{site_, hooks_};
     RoleChange change_{site_, role_};
     Elections elections_{site_, role_, orders_, [this] {

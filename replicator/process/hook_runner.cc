@@ -58,10 +58,16 @@ bool HookRunner::try_hook(const Posted& posted, RateLimit& errors) {
     if (!end.not_run.empty()) {
         if (errors.allows(boot_now()))
             note(NoteLevel::error, "hook not run", {{"hook", name}, {"reason", end.not_run}});
+        report_(name + " was not run: " + end.not_run);
         return !end.may_start_later;
     }
     note(end.code == 0 && end.in_time ? NoteLevel::info : NoteLevel::warning, "hook ended",
          {{"hook", name}, {"exit_code", std::to_string(end.code)}});
+    const std::string failure =
+        !end.in_time ? " took too long" : " ended with exit code " + std::to_string(end.code);
+    report_(end.code == 0 && end.in_time
+                ? ""
+                : name + failure + "; see the daemon's log, and do its work by hand");
     return true;
 }
 

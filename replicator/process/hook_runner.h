@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <thread>
 
 #include "replicator/base/rate_limit.h"
@@ -14,7 +15,10 @@ namespace tanist {
 
 class HookRunner {
   public:
-    explicit HookRunner(HookSettings settings) : settings_(std::move(settings)) {}
+    // The runner's thread calls this after each hook. "": the hook has succeeded.
+    using Report = std::function<void(const std::string& failure)>;
+    HookRunner(HookSettings settings, Report report)
+        : settings_(std::move(settings)), report_(std::move(report)) {}
     ~HookRunner() { stop(); }
     // Call from one thread only. Every event but a promotion implies end_primacy().
     void post(HookFacts facts);
@@ -33,6 +37,7 @@ class HookRunner {
     bool try_hook(const Posted& posted, RateLimit& errors);  // false: it may start later
 
     HookSettings settings_;
+    Report report_;
     Mailbox<Posted> posted_;
     std::atomic<uint64_t> primacy_{0};
     std::thread thread_;  // started by the first event

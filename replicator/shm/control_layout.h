@@ -272,6 +272,7 @@ enum class Topic : uint32_t {
     other_writer = 31,    // only the next role
     read_only = 32,       // the named processes have closed their databases
     uncompared = 34,      // the comparison of the named files goes on, or the daemon gives it up
+    hook = 36,            // a later hook succeeds
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.
