@@ -201,6 +201,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.unready = text(json, "unready");
     into.stock_connections = text(json, "stock_connections");
     into.lacks_archive = flag(json, "lacks_archive");
+    into.lacks_store = flag(json, "lacks_store");
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
@@ -241,7 +242,9 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
     const std::string max_lag = text(at(status, "commit_rule"), "max_lag");
     if (said.lacks_max_lag && !max_lag.empty() && max_lag != to_string(LagBound{}))
         add(" has no max_lag, so its replicas may lag without a bound; give it this node's");
-    if (said.lacks_archive && at(status, "archive").is_object()) {
+    const Json& archive = at(status, "archive");
+    if (archive.is_object() &&
+        (said.lacks_archive || (said.lacks_store && archive.contains("base")))) {
         add(" has no archive, so nothing is archived while it leads; give it this node's archive "
             "settings");
     }
