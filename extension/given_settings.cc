@@ -1,4 +1,6 @@
 // Reads the settings that a connection is given, and stores those that the engine must know.
+#include <algorithm>
+
 #include "extension/database_file.h"
 #include "extension/host/host.h"
 #include "replicator/config/commit_settings.h"
@@ -6,6 +8,24 @@
 #include "replicator/os/owner.h"
 
 namespace tanist {
+namespace {
+
+constexpr std::array kOpenSettings{"replicas", "ship", "restore_if_missing"};
+
+// The engine serves all programs, so it reads the other settings from its own files. A URI that
+// asks for no replication may use such a name for its driver.
+Status refuse_engine_settings(const UriSource& uri) {
+    if (!asked_to_replicate(uri).in_uri) return ok_status();
+    for (const std::string& name : setting_names()) {
+        const auto is_in = [&](const auto& names) { return std::ranges::count(names, name) != 0; };
+        if (uri(name) && !is_in(kOpenSettings) && !is_in(kArchiveSettings) &&
+            !is_in(kCommitSettings))
+            return invalid("a URI cannot set " + name + "; set it in tanist.toml, or for tanistd");
+    }
+    return ok_status();
+}
+
+}  // namespace
 
 UriSource uri_of(const char* name) {
     return [name](const std::string& key) -> std::optional<std::string> {
@@ -26,12 +46,13 @@ Asked asked_to_replicate(const UriSource& uri) {
 }
 
 Status apply_choices(DatabaseFile& file, const UriSource& uri) {
+    TANIST_TRY(refuse_engine_settings(uri));
     TANIST_TRY(apply_environment(file.settings));
     const auto apply_uri = [&](const char* name) {
         const auto value = uri(name);
         return value ? apply_setting(file.settings, name, *value) : ok_status();
     };
-    for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
+    for (const char* name : kOpenSettings) TANIST_TRY(apply_uri(name));
     for (const char* name : kArchiveSettings) {
         TANIST_TRY(apply_uri(name));
         if (uri(name) || from_environment(environment_name(name)))

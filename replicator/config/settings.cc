@@ -464,10 +464,16 @@ Status apply_environment(Settings& settings) {
     return ok_status();
 }
 
+std::vector<std::string> setting_names() {
+    std::vector<std::string> names;
+    for (const Row& row : kRows) names.emplace_back(row.name);
+    return names;
+}
+
 std::string default_settings_file() {
     std::string text =
         "# Settings of this database on this node. A line without # is in force; the environment\n"
-        "# (TANIST_NAME) and options or URI parameters of the same names go before this file.\n";
+        "# (TANIST_NAME) and options of the same names go before this file.\n";
     for (const Row& row : kRows) {
         if (is_command(row)) continue;
         text += "\n# " + std::string(row.help);

@@ -1,8 +1,8 @@
 // This folder has the settings, the node file and the rules of trust. It may use base and os.
 //
 // The settings in <db>-tanist/tanist.toml and their overrides. Environment variables TANIST_*
-// override the file. Options or URI parameters of the same names override both. An unknown key, a
-// wrong type, or a setting without meaning in this role is an error with file and line.
+// override the file. Options of the same names, and some URI parameters, override both. An unknown
+// key, a wrong type, or a setting without meaning in this role is an error with file and line.
 #pragma once
 
 #include <chrono>
@@ -108,6 +108,7 @@ Result<Settings> read_settings(const std::string& toml_path, Role role = Role::u
 // Applies one setting from the environment, the command line or a URI.
 Status apply_setting(Settings& settings, const std::string& name, const std::string& value);
 Status apply_environment(Settings& settings);
+std::vector<std::string> setting_names();
 // "ack" gives "TANIST_ACK".
 std::string environment_name(const std::string& setting);
 // "log_level" gives "--log-level".
