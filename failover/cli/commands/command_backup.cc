@@ -34,11 +34,23 @@ std::string why_behind(const Layout& node, const Json& status) {
     return follows ? "" : "does not follow its primary";
 }
 
+// True if the running engine reads a WAL that has left its path. A copy would lack that WAL.
+bool has_removed_wal(const Layout& node, const Control& control) {
+    const uint64_t inode = control->wal_inode.load();
+    const Result<FileStat> wal = stat_if_there(node.db + "-wal");
+    return inode != 0 && wal && wal->inode != inode && control->wal_inode.load() == inode;
+}
+
 // "": a single primary's file is the one that its log describes, as far as is known.
-std::string why_file_is_in_doubt(const Layout& node) {
+std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
     const Result<Control> control = Control::open(node.control(), false, false);
-    if (control && static_cast<Role>((*control)->role.load()) != Role::unknown)
-        return (*control)->notice_topic == Topic::restore ? control->notice() : "";
+    if (control && engine_lives && has_removed_wal(node, *control))
+        return "the copy may lack commits, because the -wal was removed; end all programs first";
+    // A start that has found lost commits leaves no role.
+    const bool has_role = control && static_cast<Role>((*control)->role.load()) != Role::unknown;
+    if (control && !has_role && !control->problem().empty())
+        return "the copy may lack commits, because the last start said: " + control->problem();
+    if (has_role) return (*control)->notice_topic == Topic::restore ? control->notice() : "";
     if (!path_exists(node.waited()) || !path_exists(node.db + "-wal")) return "";
     return "the copy may lack confirmed commits, because no engine has run since the boot; start "
            "tanistd first";
@@ -54,7 +66,9 @@ std::string warning_of(const Layout& layout) {
         return "the copy may be old, because this node " + why + "; see: tanist status " +
                node.argument();
     if (!node.is_group() && text(status, "role") == "primary") {
-        if (std::string why = why_file_is_in_doubt(node); !why.empty()) return why;
+        if (std::string why = why_file_is_in_doubt(node, flag(at(status, "engine"), "alive"));
+            !why.empty())
+            return why;
     }
     if (file && text(status, "role") == "primary" && follows_pack(node, file->name))
         return "the copy may be old, because this file has not caught up since the promotion; "

@@ -69,6 +69,11 @@ void find_unlogged(const Layout& layout, const LastChange& last, Findings& findi
                         engine_command(layout)});
 }
 
+std::string why_last_start_failed(const Layout& layout) {
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    return control && (*control)->problem_topic == Topic::other ? control->problem() : "";
+}
+
 void find_engine(const Layout& layout, const Json& status, Role role, Findings& findings) {
     const char* check = role == Role::replica ? "daemon" : "engine";
     const std::string silence = text(at(status, "problems"), "silent");
@@ -76,6 +81,9 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
         findings.fails(check, silence, "resume the process, or stop it");
     } else if (flag(at(status, "engine"), "alive")) {
         findings.passes(check, "running");
+    } else if (const std::string why = why_last_start_failed(layout); !why.empty()) {
+        findings.fails(check, "not running, and its last start has failed: " + why,
+                       "after that: " + start_command(layout, role));
     } else if (role == Role::replica) {
         findings.fails(check, "not running: nothing reaches this replica",
                        start_command(layout, role));
