@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/hash.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
 
@@ -90,6 +91,32 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
     if (const auto stored = read_archive_rule(layout)) settings.archive_rule = *stored;
     TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, settings));
     return settings;
+}
+
+std::string describe_overridden(const Layout& layout) {
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    if (!settings) return "";
+    for (const auto& [name, path] :
+         {std::pair("archive", layout.archive_rule()), std::pair("ack", layout.rule())}) {
+        const std::string in_file = setting_text(file_of(*settings), name);
+        const std::string in_force = setting_text(*settings, name);
+        if (in_file == in_force || in_file == setting_text({}, name)) continue;
+        return std::string(name) + " = " + toml_quote(in_force) +
+               " is remembered from a program or service, and goes before tanist.toml; to end "
+               "that, remove " +
+               path + " and restart the engine";
+    }
+    return "";
+}
+
+std::string rule_as_environment(const Layout& layout) {
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    std::string words;
+    for (const char* name : kCommitSettings) {
+        if (settings && setting_text(*settings, name) != setting_text(file_of(*settings), name))
+            words += environment_name(name) + "=" + shell_word(setting_text(*settings, name)) + " ";
+    }
+    return words;
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {

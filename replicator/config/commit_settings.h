@@ -31,6 +31,10 @@ std::string setting_text(const Settings& settings, const std::string& name);
 bool is_for_engine(std::string_view variable);
 // Reads tanist.toml, then the files `rule` and `archive-rule`.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
+// "" unless one of the latter files goes before an `ack` or `archive` that tanist.toml names.
+std::string describe_overridden(const Layout& layout);
+// The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". "": there is none.
+std::string rule_as_environment(const Layout& layout);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
 // there are none, removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);

@@ -268,7 +268,12 @@ void Engine::State::publish_rule() {
     if (options.elected) control->degraded.store(0);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     inherit_connection_rules(control, boot_now());
+    const std::string before = rule_as_environment(layout);
     keep_rules();
+    if (!before.empty() && before != rule_as_environment(layout)) {
+        note(NoteLevel::warning, "this service lacks settings for commits that the last one had",
+             {{"before", before}, {"ack", to_string(options.settings.commit.rule)}});
+    }
 }
 
 void Engine::State::keep_rules() {

@@ -1,5 +1,6 @@
 #include "replicator/status/advice.h"
 
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
 #include "replicator/members/member_list.h"
 
@@ -9,9 +10,16 @@ bool needs_service(const Layout& layout, Role role) {
     return role == Role::replica || role == Role::witness || has_voters(layout);
 }
 
+// A start without the last service's rule or delay would end them at once.
 std::string start_command(const Layout& layout, Role role) {
-    return "tanistd --db " + layout.argument() + (role == Role::witness ? " --witness" : "") +
-           (needs_service(layout, role) ? " --listen ENDPOINT" : "");
+    using std::chrono::milliseconds;
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    const Nanos delay(control && role == Role::replica ? (*control)->apply_delay_ns.load() : 0);
+    return rule_as_environment(layout) + "tanistd --db " + layout.argument() +
+           (role == Role::witness ? " --witness" : "") +
+           (needs_service(layout, role) ? " --listen ENDPOINT" : "") +
+           (delay == 0ns ? ""
+                         : " --apply-delay " + duration_text(duration_cast<milliseconds>(delay)));
 }
 
 std::string stopped_advice(const Layout& layout, Role role, bool is_superseded) {
