@@ -21,6 +21,7 @@
 #include "replicator/status/advice.h"
 #include "replicator/status/application_log.h"
 #include "replicator/status/differences.h"
+#include "replicator/status/settings_in_force.h"
 #include "replicator/status/silence.h"
 
 namespace tanist {
@@ -131,69 +132,12 @@ Json archive_json(const Control& control) {
     return json;
 }
 
-// "" unless an open primary archives by other settings than the newest.
-std::string why_archive_rule_is_old(const Control& control, const Layout& layout, Role role) {
-    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (role != Role::primary || !runs || lease_gate(*control, boot_now()) != LeaseGate::open)
-        return "";
-    const Result<Settings> wanted = read_settings_with_rule(layout);
-    const std::optional<ArchiveReport> store = control.archive(ArchiveKind::store);
-    if (!wanted ||
-        (store ? store->settings == archive_settings_hash(*wanted) : !wanted->archive.location))
-        return "";
-    return std::string(
-               store ? "the engine archives with other settings than the newest"
-                     : "nothing is archived, because the engine began before `archive` was set") +
-           "; " + restart_advice(control, layout);
-}
-
 // "" if archiving works, or is not wanted. Newer settings may be the remedy of a failure.
 std::string why_unarchived(const Control& control, const Layout& layout, Role role) {
     const std::string failing = text(archive_json(control), "failing");
     const std::string old = why_archive_rule_is_old(control, layout, role);
     if (failing.empty()) return old;
     return "archiving fails: " + failing + (old.empty() ? "" : "; also, " + old);
-}
-
-// "" unless tanist.toml is invalid, or has other commit settings than at the start of the service.
-// A replica would lead with the old ones.
-std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
-    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (!runs) return "";
-    const Result<Settings> wanted = read_settings(layout.settings());
-    const Status valid = wanted ? check_commit_mode(layout, wanted->commit) : wanted.error();
-    if (!valid && valid.error().code == Errc::invalid)
-        return "the next start or open will fail: " + valid.error().message;
-    if (role == Role::witness || control->rule_follows_files.load() != 0) return "";
-    const uint64_t known = control->rule_of_file.load();
-    if (!wanted || known == 0 || known == commit_settings_hash(*wanted)) return "";
-    return "the settings for commits in " + layout.settings() +
-           " have changed, and are not in force; " + restart_advice(control, layout);
-}
-
-// "" unless the other settings in tanist.toml have changed since the daemon's start.
-std::string describe_unread_settings(const Control& control, const Layout& layout) {
-    const ControlBlock::SettingsRead read = control->settings_read.load();
-    const Result<Settings> now = read_settings(layout.settings());
-    if (read.pid != control->engine_pid.load() || !now || now->file_hash == read.file_hash)
-        return "";
-    return layout.settings() + " has changed; " + restart_advice(control, layout) +
-           " to put that in force";
-}
-
-// "" if the log is encrypted as the settings ask, and could be read after a restart.
-std::string why_unsealed(const Control& control, const Layout& layout, Role role) {
-    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    const LogSeal seal = runs && role != Role::witness ? control->log_seal.load() : LogSeal{};
-    if (seal == LogSeal::key_is_gone) {
-        return "the key's file is gone, unreadable or another one; put it back, because a restart "
-               "and a restore need it";
-    }
-    if (seal != LogSeal::plain) return "";
-    const Result<Settings> wanted = read_settings_with_rule(layout);
-    if (!wanted || !wanted->encrypt_at_rest) return "";
-    return "nothing is encrypted, because the daemon began before encrypt_at_rest was set; " +
-           restart_advice(control, layout);
 }
 
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
@@ -506,6 +450,14 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_notice(json, describe_changed_file(layout, role));
     if (live) add_notice(json, describe_removed(layout));
     if (live && role == Role::replica) add_notice(json, describe_long_wal(layout));
+    if (role == Role::primary && (!live || control->rule_follows_files.load() != 0))
+        add_notice(json, describe_overridden(layout));
+    if (role == Role::witness && !is_missing_or_empty(layout.db)) {
+        add_problem(json, "witness",
+                    layout.db +
+                        " exists, and a witness replicates nothing; let its programs use the "
+                        "primary, and move that file away");
+    }
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);

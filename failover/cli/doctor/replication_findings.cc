@@ -98,8 +98,9 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
     if (std::string problem = text(at(status, "problems"), "engine"); !problem.empty()) {
         findings.fails(check, problem, "see " + layout.engine_log());
     }
-    if (std::string problem = text(at(status, "problems"), "settings"); !problem.empty()) {
-        findings.fails(check, problem, "");
+    for (const char* kind : {"settings", "witness"}) {
+        if (std::string problem = text(at(status, "problems"), kind); !problem.empty())
+            findings.fails(check, problem, "");
     }
     if (text(status, "link") == "waiting" && flag(at(status, "engine"), "alive"))
         findings.warns(check, "no primary is connected",

@@ -1,0 +1,133 @@
+"""A setting is dropped, overridden or unreadable, and the status or the command says so."""
+from groups import *
+from sync_cases import A, B, set_up, start
+
+SETTINGS = pathlib.Path(A + '-tanist/tanist.toml')
+
+
+def shell(lab, sql, path=A, **environment):
+    """Runs a program with the extension. Returns its errors."""
+    given = {'TANIST_' + name: value for name, value in dict(environment, DAEMON=lab.build + '/tanistd').items()}
+    return subprocess.run(['sqlite3', ':memory:', '.log stderr', f'.load {lab.build}/tanist', '.open ' + path, sql],
+                          capture_output=True, text=True, env=dict(os.environ, **given)).stderr
+
+
+def failures(lab, target):
+    return str([one for one in lab.tanist('doctor', target)['findings'] if one['level'] == 'fail'])
+
+
+def archive_and_stop(lab, place='archive'):
+    create(A, 1), lab.must('init', A), SETTINGS.write_text(f'archive = "{lab.folder}/{place}"\nrestore_if_missing = true\n')
+    start(lab, 'a'), lab.wait_archived(A), lab.stop('a')
+
+
+@case
+def an_unmounted_archive_lets_no_empty_database_begin(lab):
+    lab.small_disk('disk'), archive_and_stop(lab, 'disk'), os.remove(A), subprocess.run(['umount', 'disk'], check=True)
+    assert 'mount the disk' in shell(lab, 'CREATE TABLE t(v)') and not os.path.exists(A)
+
+
+@case
+def an_empty_archive_lets_no_empty_database_begin_before_replicas(lab):
+    create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a'), os.remove(A), os.mkdir('archive')
+    assert 'would empty its replicas' in shell(lab, 'CREATE TABLE t(v)', ARCHIVE=lab.folder + '/archive', RESTORE_IF_MISSING='true')
+    assert not os.path.exists(A) and values(B) == [1]
+
+
+@case
+def init_makes_no_empty_database_before_an_archive(lab):
+    archive_and_stop(lab), os.truncate(A, 0)
+    assert 'its archive would follow' in lab.tanist('init', A)['error']['message']
+    start(lab, 'a'), shows(A, 1)
+
+
+@case
+def the_advice_for_a_stopped_replica_keeps_its_delay(lab):
+    start(lab, 'b', '--apply-delay', '1h'), lab.stop('b')
+    assert '--apply-delay 1h`' in lab.problems(B)
+    start(lab, 'b')
+    assert 'apply_delay is shorter' in open('b.log').read()
+
+
+def serve_once_with_ack(lab, rule):
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK=rule):
+        start(lab, 'a'), lab.stop('a')
+
+
+@case
+def the_advice_for_a_stopped_primary_keeps_its_rule(lab):
+    create(A, 1), lab.must('init', A), serve_once_with_ack(lab, 'durable:1')
+    assert 'TANIST_ACK=durable:1 tanistd --db' in str(lab.tanist('doctor', A))
+    start(lab, 'a')
+    assert 'lacks settings for commits' in open('a.log').read()
+
+
+@case
+def a_remembered_ack_that_overrides_the_file_is_a_notice(lab):
+    create(A, 1), lab.must('init', A), SETTINGS.write_text('ack = "durable:1"\n'), serve_once_with_ack(lab, 'async')
+    assert 'ack = "async" is remembered' in lab.must('status', A)['notice']
+    os.remove(A + '-tanist/rule')
+    assert not lab.must('status', A)['notice']
+
+
+@case
+def a_program_that_ends_the_archive_of_the_file_leaves_a_notice(lab):
+    archive_and_stop(lab), shell(lab, 'SELECT * FROM t', ARCHIVE='off'), shell(lab, 'INSERT INTO t VALUES(2)')
+    assert 'archive = "off" is remembered' in lab.must('status', A)['notice']
+
+
+@case
+def settings_behind_a_link_that_leads_nowhere_are_no_defaults(lab):
+    create(A, 1), lab.must('init', A), SETTINGS.rename('release.toml'), SETTINGS.symlink_to('../../release.toml'), start(lab, 'a')
+    os.remove('release.toml')
+    assert 'link to a missing file' in lab.problems(A) and 'link to a missing file' in shell(lab, 'INSERT INTO t VALUES(2)')
+
+
+@case
+def settings_that_the_owner_cannot_read_are_a_problem(lab):
+    if os.getuid() != 0:
+        raise Skipped('it needs root')
+    os.chmod('.', 0o755), create(A, 1), subprocess.run(['chown', '-R', 'nobody:', 'a']), lab.must('init', A), lab.daemon(A)
+    os.chown(SETTINGS, 0, 0), os.chmod(SETTINGS, 0o600)
+    assert 'the next start or open will fail' in lab.problems(A)
+
+
+@case
+def a_uri_that_asks_for_replication_refuses_a_setting_of_the_engine(lab):
+    create(A, 1)
+    assert 'a URI cannot set failover' in shell(lab, 'SELECT * FROM t', f'file:{A}?replicas={lab.endpoint("b")}&failover=automatic')
+    assert shell(lab, 'SELECT * FROM t', f'file:{A}?failover=automatic') == ''
+
+
+@case
+def a_database_at_a_witness_is_a_problem(lab):
+    start(lab, 'a', '--witness'), create(A, 1)
+    assert 'a witness replicates nothing' in lab.problems(A) and 'a witness replicates nothing' in failures(lab, A)
+    os.remove(A)
+    assert not lab.problems(A)
+
+
+@case
+def a_successor_with_only_an_archive_command_lacks_the_archive(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'b', '--archive-command', 'true %p'), lab.add(A, 'b')
+    start(lab, 'a', '--archive', 'archive'), shows(B, 1), eventually(lambda: 'has no archive' in str(lab.tanist('doctor', A)))
+
+
+@case
+def a_failed_hook_is_a_notice_until_a_later_hook_succeeds(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', '--on-fence', 'exit 7', '--on-promote', 'true'), lab.must('fence', A)
+    eventually(lambda: 'on_fence ended with exit code 7' in lab.must('status', A)['notice'])
+    lab.must('unfence', A), eventually(lambda: not lab.must('status', A)['notice'])
+
+
+@case
+def backup_and_doctor_know_that_a_start_has_found_lost_commits(lab):
+    create(A, 1), set_up(lab), lab.program(A, "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(2)")
+    lab.kill('a'), lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove(A + '-wal'), os.remove(A + '-shm'), lab.refusal('--db', A)
+    assert 'has lost commits' in failures(lab, A) and 'has lost commits' in lab.must('backup', A, 'copy')['warning']
+
+
+@case
+def a_backup_warns_if_the_wal_was_removed_under_a_program(lab):
+    create(A, 1), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), os.remove(A + '-wal'), os.remove(A + '-shm')
+    assert 'may lack commits' in lab.must('backup', A, 'copy')['warning']
