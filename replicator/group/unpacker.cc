@@ -54,7 +54,7 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool rec
     for_readers_ = for_readers;
     records_wait_ = records_wait;
     end_long_work(Wait::no);
-    round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
+    round(applied, limits::kLargeFileBytes);
     if (boot_now() >= close_due_) {
         close_idle();
         if (watch_ && !control_.was_removed())
@@ -208,12 +208,31 @@ Status Unpacker::unpack(Lsn applied) {
     TANIST_TRY(pack_->begin_read());
     TANIST_TRY(find_changes());
     seen_ = applied;
+    if (!follows_) TANIST_TRY(begin_to_follow());
     TANIST_TRY(update_files());
+    TANIST_TRY(save_doubts());
+    return pack_->commit();
+}
+
+// Only this state of the pack tells whether a file has commits of its own. An absent file has none,
+// so a new replica makes its files in ordinary rounds.
+Status Unpacker::begin_to_follow() {
+    end_long_work(Wait::yes);
+    const uint64_t bytes_max = std::exchange(bytes_max_, UINT64_MAX);
+    for (const std::string& name : NameSet(backlog_)) {
+        if (path_exists(layout_.path_of(name))) TANIST_TRY(update({name}, {}));
+    }
+    bytes_max_ = bytes_max;
+    TANIST_TRY(save_doubts());
+    TANIST_TRY(replace_file(layout_.follows(), {}));
+    follows_ = true;
+    return ok_status();
+}
+
+Status Unpacker::save_doubts() {
     if (doubted_ != doubts_saved_) TANIST_TRY(write_names(layout_.doubted(), doubted_));
     doubts_saved_ = doubted_;
-    if (!follows_) TANIST_TRY(replace_file(layout_.follows(), {}));
-    follows_ = true;
-    return pack_->commit();
+    return ok_status();
 }
 
 Status Unpacker::update_files() {

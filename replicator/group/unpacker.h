@@ -23,7 +23,7 @@ class Unpacker {
     ~Unpacker();
 
     // The pack is at `applied`. Returns the LSN that all files have reached, and fills `late`. On a
-    // former primary the first call compares every file, so make it before the pack changes.
+    // former primary the first call compares its files, so make it before the pack changes.
     // A file with a long WAL may wait `for_readers` (apply/restart_wait.h).
     // If `records_wait` in the log, this call spends little time on files without commits.
     Lsn catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait);
@@ -80,6 +80,8 @@ class Unpacker {
     bool does_all() const { return bytes_max_ == UINT64_MAX; }
     void round(Lsn applied, uint64_t bytes_max);
     Status unpack(Lsn applied);
+    Status begin_to_follow();
+    Status save_doubts();
     Status update_files();
     std::vector<std::string> find_due(bool gives_way) const;
     Status update_queue(bool gives_way);
