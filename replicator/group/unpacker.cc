@@ -39,6 +39,7 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
       ledger_(layout),
       follows_(stat_path(layout.follows()).ok()) {
     control_->group.files_lead.store(0);
+    control_->group.pending.store(1);  // until a round has counted
     report_long_work();
     comparison_.resume(ledger_.names());
 }
@@ -75,6 +76,8 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool rec
         else
             late.others = std::min(late.others, behind.shown);
     }
+    // After a kill, each file that the ledger lacks would be read whole.
+    if (shown != Lsn(0) && !std::exchange(has_checked_all_, true)) ledger_.save();
     return shown;
 }
 
@@ -89,6 +92,18 @@ Nanos Unpacker::until_due() const {
     if (!backlog_.empty() || !next_backlog_.empty()) due = now;
     if (!compares_) due = std::min(due, std::max(comparison_.due(), comparison_due_));
     return pack_ ? due - now : 1s;
+}
+
+// Tags hold in every history. LSNs and the numbers of changes do not.
+void Unpacker::forget_history() {
+    pack_.reset();
+    watch_.reset();  // so the next round scans
+    has_checked_all_ = false;
+    seen_ = Lsn(0);
+    backlog_shows_ = seen_;
+    for (LongWork& work : long_work_) work.began = seen_;
+    for (auto& [name, behind] : behind_) touch(name).shown = seen_;
+    control_->group.pending.store(1);
 }
 
 void Unpacker::compare_all() {
@@ -118,22 +133,22 @@ void Unpacker::save_differing() {
     ledger_.set_problem(".compared", saved);
 }
 
-Status Unpacker::finish(Lsn applied) {
+Status Unpacker::finish() {
     end_long_work(Wait::yes);
     for (auto& [name, behind] : behind_) behind.due = {};
-    round(applied, UINT64_MAX);
+    round({}, UINT64_MAX);
     const Instant give_up = boot_now() + kLockedFilePatience;
     while (!pack_ || !behind_.empty()) {
         if (boot_now() >= give_up) return failure_;
         pause_for(kLongWorkPoll);
-        round(applied, UINT64_MAX);
+        round({}, UINT64_MAX);
     }
     ledger_.save();
     return ok_status();
 }
 
 Status Unpacker::hand_over() {
-    if (const Status finished = finish({}); !pack_) return finished;
+    if (const Status finished = finish(); !pack_) return finished;
     close_all();
     const bool singly = ledger_.size() <= kFilesSyncedSingly;
     NameSet behind;

@@ -29,8 +29,10 @@ class Unpacker {
     Lsn catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait);
     Nanos until_due() const;  // then call catch_up() again
     bool has_long_work() const { return !long_work_.empty(); }
-    // The same, but does long work at once. An error names a file that is not equal to the pack.
-    Status finish(Lsn applied);
+    // Call this before a commit that may lead the pack into another history. No file then counts as
+    // showing any LSN until it is checked again. Long work goes on.
+    // Requires: no other file replaces the pack.
+    void forget_history();
     // Compares every page of every file with the pack, in short steps between commits.
     // Layout::differing() names each file that differs, until a later comparison finds it equal.
     void compare_all();
@@ -79,6 +81,7 @@ class Unpacker {
 
     bool does_all() const { return bytes_max_ == UINT64_MAX; }
     void round(Lsn applied, uint64_t bytes_max);
+    Status finish();  // an error names a file that is not equal to the pack
     Status unpack(Lsn applied);
     Status begin_to_follow();
     Status save_doubts();
@@ -131,6 +134,7 @@ class Unpacker {
     std::set<std::string> backlog_;     // to check when there is time
     std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
     std::set<std::string> next_backlog_;
+    bool has_checked_all_ = false;  // since the start, or since forget_history()
     ComparisonQueue comparison_{layout_, control_};
     Instant comparison_due_;
     bool compares_ = false;  // a step of the comparison is running

@@ -98,7 +98,7 @@ Status ApplyLoop::open(std::string* sync_reason) {
 }
 
 void ApplyLoop::open_files() {
-    if (!shared_.layout.is_group()) return;
+    if (!shared_.layout.is_group() || unpacker_) return;
     unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control);
 }
 

@@ -209,7 +209,9 @@ void ApplyLoop::try_install() {
         if (shared_.settings.apply_delay != 0s) shared_.control.set_notice(Topic::lag, "");
         return;
     }
-    unpacker_.reset();
+    // Long work may read the pack beside the applier's commit. Any other install needs it closed.
+    if (!applier_ || sink_->replaces()) unpacker_.reset();
+    if (unpacker_) unpacker_->forget_history();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);
     shared_.control->installs.fetch_add(1);
@@ -230,15 +232,16 @@ void ApplyLoop::try_install() {
     shared_.committed_lsn.store(0);
     shared_.keep_from_lsn.store(installed->position.lsn.value);
     open_files();
-    // The status reports a file that stays behind, and the unpacker goes on trying.
-    if (unpacker_) static_cast<void>(unpacker_->finish(installed->position.lsn));
     shared_.to_net.put(receiver_event::SyncInstalled{*installed});
 }
 
 void ApplyLoop::install_failed(const Error& error) {
     const Result<std::optional<Intent>> intent = intent_.read();
     shared_.installing.store(!intent || (*intent && (*intent)->syncing));
-    if (applier_ && !shared_.installing.load()) open_files();
+    if (shared_.installing.load())
+        unpacker_.reset();
+    else if (applier_)
+        open_files();
     if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
     shared_.control.set_problem(Topic::sync, error.message);
     retry_ = true;
@@ -277,8 +280,10 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     for (const Topic topic : {Topic::sync, Topic::database, Topic::apply, Topic::checkpoint})
         shared_.control.set_problem(topic, "");
     // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
-    maintain(true);
+    // Long work keeps the WAL from being emptied, and has_rested() waits for its end.
+    maintain(!unpacker_ || !unpacker_->has_long_work());
     applied_to(at);
+    if (unpacker_) publish_applied();  // its first round must precede the next record
     progress_.end("done at " + to_string(at.position));
 }
 

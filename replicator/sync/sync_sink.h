@@ -75,6 +75,7 @@ class SyncSink {
     // The file that install() has made to replace the database. Handles on the old file must be
     // closed then, also after an error. Nothing: the database was updated in place.
     const std::optional<FileStat>& new_file() const { return new_file_; }
+    bool replaces() const { return replaces_; }  // install() will make such a file
     SharedLock take_published() { return staging_.take_published(); }  // shows its readers
     SyncProgress progress() const { return progress_; }
     // Counts the pages of interrupted attempts, too. Page 1 is always sent, so it does not count.

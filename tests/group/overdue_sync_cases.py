@@ -1,0 +1,63 @@
+"""One database of a replica hangs during or after a delta sync, and the other databases go on."""
+from groups import *
+from overdue_cases import hang_in_closed_file, set_up
+
+
+def sync(lab):
+    count = lambda: open('b.log').read().count('the sync is installed')
+    before = count()
+    beside(lab.tanist, 'resync', 'a', 'b'), eventually(lambda: count() > before)
+
+
+def others_go_on(lab, *earlier):
+    insert(lab.waiting('a/x.db', 'durable:1'), 8), insert(lab.waiting('a/x.db', 'applied:1'), 9)
+    assert values('b/x.db') == [*earlier, 8, 9] and os.path.exists('hang.seen')
+
+
+def is_not_applied(lab, value):
+    assert failure(lab.waiting('a/y.db', 'applied:1', '200ms'), f'INSERT INTO t VALUES({value})') == UNCONFIRMED
+
+
+@case
+def a_sync_does_not_wait_for_a_hanging_write(lab):
+    hang_in_closed_file(lab), sync(lab), others_go_on(lab, 1), is_not_applied(lab, 2)
+    os.remove('hang'), shows('b/y.db', 1, 2), lab.streams('a')
+
+
+@case
+def a_sync_does_not_wait_for_long_work(lab):
+    db = set_up(lab, 'WRITES_HANG')
+    os.symlink('b/y.db-wal', 'hang'), db.execute('INSERT INTO ballast VALUES(randomblob(6000000))')
+    eventually(lambda: os.path.exists('hang.seen')), sync(lab), others_go_on(lab), is_not_applied(lab, 2)
+    os.remove('hang'), become_equal('a', 'b')
+
+
+def begin_first_sync(lab, *options):
+    """The huge file is the first by name, and its extraction hangs."""
+    create('a/huge.db', megabytes=6), create('a/x.db'), lab.must('init', 'a'), os.symlink('b/.huge.db-tanist-new', 'hang')
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        lab.start('b', *options)
+    lab.add('a', 'b'), lab.start('a'), eventually(lambda: os.path.exists('hang.seen'))
+
+
+@case
+def a_first_sync_does_not_wait_for_a_huge_file(lab):
+    begin_first_sync(lab), others_go_on(lab)
+    assert lab.must('status', 'b')['applied'] == 0
+    os.remove('hang'), become_equal('a', 'b')
+
+
+@case
+def a_promotion_makes_the_files_that_a_first_sync_has_left(lab):
+    begin_first_sync(lab), insert(lab.waiting('a/huge.db'), 1), lab.kill('a', 'b'), lab.start('b'), lab.fail_over()
+    insert(lab.connect('b/huge.db'), 2)
+    assert values('b/huge.db') == [1, 2]
+
+
+@case
+def a_file_that_hangs_during_a_sync_to_another_pack_shows_no_lsn_and_then_follows(lab):
+    hang_in_closed_file(lab).close(), lab.stop('a'), os.rename('a/.group', 'old')
+    run('a/y.db', 'UPDATE t SET v = 5'), run('a/x.db', 'UPDATE t SET v = 6'), lab.must('init', 'a'), lab.start('a'), shows('b/x.db', 6)
+    assert lab.must('status', 'b')['applied'] == 0
+    os.remove('hang'), lab.streams('a')
+    assert values('b/y.db') == [5]
