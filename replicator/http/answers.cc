@@ -56,6 +56,10 @@ std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
         return "its database differs from the primary's";
     if (text(status, "data") != "whole")
         return "it is being brought up to date: " + text(status, "state");
+    // After a start or a sync, the files of a group may be missing or of another history.
+    if (const Json& files = at(status, "databases");
+        number(status, "applied") == 0 && number(files, "pending") > number(files, "with_problem"))
+        return "it is being brought up to date: its databases are pending";
     if (!lag_most) return "";
     if (at(status, "late").is_object()) return "it applies late on purpose";
     const Json& seconds = at(at(status, "lag"), "seconds");

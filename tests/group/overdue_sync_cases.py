@@ -1,4 +1,6 @@
 """One database of a replica hangs during or after a delta sync, and the other databases go on."""
+import http.client
+
 from groups import *
 from overdue_cases import hang_in_closed_file, set_up
 
@@ -61,3 +63,12 @@ def a_file_that_hangs_during_a_sync_to_another_pack_shows_no_lsn_and_then_follow
     assert lab.must('status', 'b')['applied'] == 0
     os.remove('hang'), lab.streams('a')
     assert values('b/y.db') == [5]
+
+
+@case
+def no_reads_are_routed_to_a_new_replica_before_its_files_are_there_or_named(lab):
+    begin_first_sync(lab, '--http', '127.0.0.1:*'), others_go_on(lab)
+    probe = http.client.HTTPConnection(lab.nodes['b'].stdout.readline().split()[-1])
+    answer = lambda: probe.close() or probe.request('GET', '/replica') or probe.getresponse().status
+    assert answer() == 503 or lab.databases('b')['with_problem']
+    eventually(lambda: answer() == 200)
