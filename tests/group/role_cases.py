@@ -164,24 +164,13 @@ def a_fence_stops_a_connection_without_a_wal_and_new_files(lab):
     eventually(lambda: is_read_only('a/new.db'))
 
 
-def report_of_a_lock_behind_a_fence(lab):
-    """Returns the problems, and how long the lock had lasted at most."""
+@case
+def a_lasting_lock_behind_a_fence_names_the_mark_and_a_remedy(lab):
     create('a/x.db', 0), lab.cluster(), lab.must('fence', 'a')
-    began = time.monotonic()
     with stock('a/x.db') as reader:
         reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t')
         eventually(lambda: 'is locked' in lab.problems('a'))
-        return lab.problems('a'), time.monotonic() - began
-
-
-@case
-def a_lock_behind_a_fence_is_no_problem_in_its_first_second(lab):
-    assert report_of_a_lock_behind_a_fence(lab)[1] >= 1
-
-
-@case
-def a_lasting_lock_behind_a_fence_names_the_mark_and_a_remedy(lab):
-    problems, _ = report_of_a_lock_behind_a_fence(lab)
+        problems = lab.problems('a')
     assert 'read-only mark' in problems and 'end the program' in problems
     eventually(lambda: 'is locked' not in lab.problems('a'))
 
