@@ -284,6 +284,14 @@ def a_replica_compares_its_remaining_files_after_a_restart(lab):
 
 
 @case
+def a_notice_says_while_the_progress_of_a_comparison_is_not_kept(lab):
+    notice = lambda: lab.must('status', 'b')['notice'] or ''
+    create(A), lab.cluster(), os.makedirs('b/.group-tanist/comparing/in_the_way'), lab.must('verify', 'a')
+    eventually(lambda: 'comparison is not kept' in notice())
+    os.rename('b/.group-tanist/comparing', 'away'), eventually(lambda: not notice())
+
+
+@case
 @with_bad_blocks
 def a_primary_compares_its_remaining_files_after_a_kill(lab):
     is_compared_after_its_lock(lab, 'a', lambda: begin_pass_of_group(lab), lambda: (lab.kill('a'), lab.start('a')))

@@ -17,6 +17,10 @@ constexpr uint64_t kComparingBytesMax = 1u << 30;
 
 }  // namespace
 
+ComparisonQueue::~ComparisonQueue() {
+    if (!reported_.empty() || !why_not_kept_.empty()) control_.set_notice(Topic::uncompared, "");
+}
+
 void ComparisonQueue::end_notice() {
     if (!std::exchange(reported_, {}).empty()) show();
 }
@@ -74,9 +78,11 @@ void ComparisonQueue::keep() {
     const Status written = write();
     keep_due_ = boot_now() + kBetweenWrites;
     is_kept_ = written.ok();
-    if (std::exchange(keeping_fails_, !written) || written) return;
-    note(NoteLevel::warning, "the progress of a comparison is not kept",
-         {{"reason", written.error().message}});
+    const std::string why =
+        written ? "" : "the progress of a comparison is not kept: " + written.error().message;
+    if (std::exchange(why_not_kept_, why) == why) return;
+    if (!written) note(NoteLevel::warning, why);
+    show();
 }
 
 // Not synced, because commits wait for this thread. After a boot every file is read anyway.
@@ -135,7 +141,7 @@ void ComparisonQueue::postpone(const Error& why) {
 }
 
 void ComparisonQueue::show() {
-    if (reported_.empty()) return control_.set_notice(Topic::uncompared, "");
+    if (reported_.empty()) return control_.set_notice(Topic::uncompared, why_not_kept_);
     auto [files, reason] = std::pair<std::string, std::string>(*reported_.begin());
     if (reported_.size() > 1) files += " (and " + std::to_string(reported_.size() - 1) + " more)";
     control_.set_notice(

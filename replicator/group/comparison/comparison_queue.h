@@ -32,13 +32,14 @@ class ComparisonQueue {
     // Both arguments must outlive this object.
     ComparisonQueue(const Layout& layout, Control& control) : layout_(layout), control_(control) {}
     ComparisonQueue(const ComparisonQueue&) = delete;
-    ~ComparisonQueue() { end_notice(); }
+    ~ComparisonQueue();
 
     // Continues the queue of the last daemon, for those of its files that are among `names`.
     void resume(NameSet names);
     // A file that waits already keeps its turn, so frequent verifications leave none out.
     void add(NameSet names);
     // Both write Layout::comparing() if the queue has changed. The second one does that seldom.
+    // A notice reports a failure.
     // Requires: Layout::differing() has each difference so far, or a restart would lose it.
     void keep();
     void keep_when_due();
@@ -61,7 +62,7 @@ class ComparisonQueue {
     std::multimap<Instant, Turn> turns_;
     std::map<std::string, std::string> reported_;  // name and reason
     bool is_kept_ = true;
-    bool keeping_fails_ = false;
+    std::string why_not_kept_;  // "": the last write has worked
     Instant keep_due_;
 };
 
