@@ -57,6 +57,7 @@ class ApplyLoop {
     void save_former_state();
     bool stop_sync_if_held();
     void try_install();
+    void update_files_briefly(Lsn installed);
     void install_failed(const Error& error);
     void sync_failed(const Error& error);
     void end_sync();

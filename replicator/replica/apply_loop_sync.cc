@@ -13,6 +13,7 @@ namespace tanist {
 namespace {
 
 constexpr const char* kLagHasEnded = "a sync has ended the lag of this replica";
+constexpr Nanos kFilesAfterSyncLongest = 1s;
 // Commits may wait for the sync. So a larger database is copied only if the sync changes a quarter.
 constexpr uint64_t kAlwaysSavedBytes = 256u << 20;
 
@@ -232,7 +233,17 @@ void ApplyLoop::try_install() {
     shared_.committed_lsn.store(0);
     shared_.keep_from_lsn.store(installed->position.lsn.value);
     open_files();
+    if (unpacker_) update_files_briefly(installed->position.lsn);
     shared_.to_net.put(receiver_event::SyncInstalled{*installed});
+}
+
+// People read the files as soon as the replica streams. But commits may wait for the sync, so a
+// file that is huge or hangs is left to later turns.
+void ApplyLoop::update_files_briefly(Lsn installed) {
+    const Instant give_up = boot_now() + kFilesAfterSyncLongest;
+    LateFiles late;
+    while (unpacker_->catch_up(installed, late, 0ns, false) < installed && boot_now() < give_up)
+        pause_for(std::clamp<Nanos>(unpacker_->until_due(), 0ns, 5ms));
 }
 
 void ApplyLoop::install_failed(const Error& error) {
