@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/apply/wal_writer.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -51,6 +52,18 @@ bool is_wal_cut(SqliteHandle& database) {
         return false;
     const auto after = database.header();
     return after && *after == *before;
+}
+
+// A reader's open may leave a database of one page, and so may a sync's. Tables need more. The copy
+// of another replica has no commits of its own.
+bool has_own_data(const SqliteApi& api, const std::string& db) {
+    if (is_missing_or_empty(db)) return false;
+    const auto handle = SqliteHandle::open(api, db, {.checkpoints_at_close = false});
+    Result<PageReader> pages = handle ? PageReader::open(**handle) : handle.error();
+    if (!pages) return true;
+    Bytes page_1(pages->page_bytes());
+    return !pages->read_as_stored(1, page_1) ||
+           (pages->db_pages() > 1 && !is_replica_page_1(page_1));
 }
 
 }  // namespace
@@ -141,12 +154,12 @@ Status ApplyLoop::may_replace_file() const {
 }
 
 // A program may make its database at the path after the first start has found that path empty.
-// Every file that a sync has begun to write has an intent.
+// Every file that has got pages from a sync has an intent.
 Status ApplyLoop::refuse_foreign_database() {
     const Layout& layout = shared_.layout;
     if (applier_ || TANIST_TRY(intent_.read())) return ok_status();
     const bool is_foreign =
-        TANIST_TRY(stat_if_there(layout.db)).bytes != 0 && !TANIST_TRY(is_there(layout.replace()));
+        !TANIST_TRY(is_there(layout.replace())) && has_own_data(shared_.api, layout.db);
     const std::string sentence =
         layout.db +
         " holds another database, so this replica takes no sync; move that file away, or start "
@@ -338,7 +351,11 @@ void ApplyLoop::run() {
         if (unpacker_ && applier_ && !syncing_ && published == publications_) publish_applied();
         const bool idle = has_rested();
         maintain_former_readers();
-        if (idle) static_cast<void>(refuse_foreign_database());  // for the status
+        // For the status. Once a file is reported, further opens would only disturb its program.
+        if (idle && !applier_ &&
+            (shared_.control.problem(Topic::database).empty() ||
+             is_missing_or_empty(shared_.layout.db)))
+            static_cast<void>(refuse_foreign_database());
         if (applier_ && !syncing_) maintain_database(idle);
         if (applier_ && !syncing_) maintain(idle);
         end_turn();

@@ -47,6 +47,15 @@ def a_database_that_comes_during_the_first_sync_stays(lab):
 
 
 @case
+def a_file_without_data_of_its_own_stops_no_first_sync(lab):
+    create(A, 1), set_up(lab), lab.stop('b')
+    for node, make in zip('cde', (lambda path: pathlib.Path(path).touch(), lambda path: run(path, 'PRAGMA journal_mode=WAL'),
+                                  lambda path: shutil.copy(B, path))):
+        start(lab, node), make(node + '/x.db'), lab.add(A, node)
+        eventually(lambda: lab.must('status', node + '/x.db')['data'] == 'whole'), shows(node + '/x.db', 1)
+
+
+@case
 def one_start_with_replace_allows_a_later_first_sync(lab):
     create(A, 1), os.mkdir('b'), create(B, 7, page=1024), lab.must('init', A), start(lab, 'b', '--replace'), lab.stop('b'), start(lab, 'b')
     lab.add(A, 'b'), start(lab, 'a'), shows(B, 1)
