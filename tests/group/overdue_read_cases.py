@@ -8,10 +8,15 @@ from groups import *
 from overdue_cases import others_go_on, set_up
 
 
+def prepare_hang(lab):
+    create('a/x.db'), create('a/y.db')
+    with lab.failing_disk(OWN_READS_HANG='hang', BAD_BLOCK='bad'):
+        lab.cluster()
+    os.symlink('a/y.db', 'hang')
+
+
 def hang_in_closed_file(lab):
-    with lab.failing_disk(BAD_BLOCK='bad'):
-        set_up(lab, 'OWN_READS_HANG').close()
-    os.symlink('a/y.db', 'hang'), run('a/y.db', 'INSERT INTO t VALUES(1)'), others_go_on(lab)
+    prepare_hang(lab), run('a/y.db', 'INSERT INTO t VALUES(1)'), others_go_on(lab)
 
 
 @case
@@ -56,7 +61,7 @@ def a_hanging_read_of_a_primary_refuses_a_switchover(lab):
 
 @case
 def a_read_that_begins_to_hang_in_a_switchover_ends_it_and_writers_go_on(lab):
-    set_up(lab, 'OWN_READS_HANG').close(), eventually(lambda: not lab.databases('a')['pending']), os.symlink('a/y.db', 'hang')
+    prepare_hang(lab)
     assert 'y.db' in lab.tanist('switchover', 'a', '--to', 'b')['error']['message']
     others_go_on(lab), os.remove('hang'), insert(lab.waiting('a/y.db'), 1), become_equal('a', 'b')
 

@@ -143,9 +143,12 @@ extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
     return bytes;
 }
 
-// The file system cannot tell what is cached, so pread follows. A page that hangs is not cached.
-extern "C" ssize_t preadv2(int fd, const iovec*, int, off_t, int) {
-    return fail(is_ordered("TANIST_OWN_READS_HANG", path_of(fd)) ? EAGAIN : EOPNOTSUPP);
+// If reads may hang, the other pages count as cached. Otherwise the file system cannot tell, so
+// pread follows with its faults.
+extern "C" ssize_t preadv2(int fd, const iovec* pieces, int, off_t offset, int) {
+    if (std::getenv("TANIST_OWN_READS_HANG") == nullptr) return fail(EOPNOTSUPP);
+    if (is_ordered("TANIST_OWN_READS_HANG", path_of(fd))) return fail(EAGAIN);
+    return pread64(fd, pieces->iov_base, pieces->iov_len, offset);
 }
 
 extern "C" ssize_t pwrite64(int fd, const void* in, size_t count, off_t offset) {

@@ -10,7 +10,10 @@ namespace tanist {
 
 Status BoundedReader::begin_step(Worker& worker, Nanos patience) {
     if (is_reading()) return hangs(path_);
-    if (std::exchange(overdue_, {}).valid() && !got_) return got_.error();
+    if (!std::exchange(overdue_, {}).valid())
+        failed_.clear();
+    else if (!got_)
+        failed_[{path_, at_}] = got_.error();
     worker_ = &worker;
     patience_ = patience;
     return ok_status();
@@ -20,8 +23,11 @@ Result<size_t> BoundedReader::read_at(const File& file, uint64_t at, MutableByte
     TANIST_TRY(refuse_if_overdue());
     const Cached cached = patience_ == Nanos::max() ? Cached::unknown : read_cached(file, at, out);
     if (cached == Cached::yes) return out.size();
+    if (const auto failed = failed_.find({file.path(), at}); failed != failed_.end())
+        return failed->second;
     if (cached == Cached::unknown) return file.read_at(at, out);
     path_ = file.path();
+    at_ = at;
     began_ = boot_now();
     image_.resize(out.size());
     const auto read = [this, &file, at]() -> Worker::Then {

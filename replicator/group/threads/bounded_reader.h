@@ -5,6 +5,7 @@
 // One calling thread at a time.
 #pragma once
 
+#include <map>
 #include <optional>
 
 #include "replicator/group/threads/worker.h"
@@ -15,7 +16,7 @@ namespace tanist {
 class BoundedReader {
   public:
     // The next reads wait for `patience` together. Nanos::max(): each waits until it ends.
-    // Errors: busy while a read is overdue; then once the error of that read.
+    // busy: the overdue read has not ended. If it has failed, its repetition gets that error.
     Status begin_step(Worker& worker, Nanos patience);
     void end_step() { patience_ = Nanos::max(); }
 
@@ -31,7 +32,10 @@ class BoundedReader {
   private:
     Worker* worker_ = nullptr;
     Nanos patience_ = Nanos::max();
+    // The overdue reads that have failed since the last step without one, by file and offset.
+    std::map<std::pair<std::string, uint64_t>, Error> failed_;
     std::string path_;
+    uint64_t at_ = 0;
     Instant began_;
     Bytes image_;  // belongs to the worker during a read, as does `got_`
     Result<size_t> got_ = size_t{0};
