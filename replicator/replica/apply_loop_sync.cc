@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "replicator/group/file_copy.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/apply_loop.h"
@@ -54,6 +55,14 @@ Result<std::string> save_at_log_end(const ReplicaShared& shared) {
     if (!kept) TANIST_TRY(remove_path(unfinished));
     TANIST_TRY(kept ? sync_directory(shared.layout.removed()) : kept);
     return path;
+}
+
+// The unpacker saves a doubted file before it changes that file.
+Status doubt_all_files(const Layout& layout) {
+    NameSet doubted = TANIST_TRY(read_names(layout.doubted()));
+    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    doubted.insert(names.begin(), names.end());
+    return write_names(layout.doubted(), doubted);
 }
 
 }  // namespace
@@ -152,8 +161,12 @@ void ApplyLoop::sync_failed(const Error& error) {
 // state. Commits may wait for this replica, so the sync goes on without a copy.
 void ApplyLoop::save_former_state() {
     const bool is_delayed = applier_ && shared_.settings.apply_delay != 0s;
-    if (is_delayed && shared_.layout.is_group())
-        shared_.control.set_notice(Topic::lag, kLagHasEnded);
+    if (is_delayed && shared_.layout.is_group()) {
+        const Status kept = doubt_all_files(shared_.layout);
+        const std::string files = kept ? "; for the former files see: tanist diverged list"
+                                       : "; the former files are not kept: " + kept.error().message;
+        shared_.control.set_notice(Topic::lag, kLagHasEnded + files);
+    }
     if (shared_.layout.is_group() || shared_.installing.load() ||
         (!is_delayed && shared_.settings.keep_removed == 0s))
         return;
@@ -211,7 +224,8 @@ void ApplyLoop::try_install() {
         return;
     }
     // Long work may read the pack beside the applier's commit. Any other install needs it closed.
-    if (!applier_ || sink_->replaces()) unpacker_.reset();
+    // Only a new unpacker knows of the doubts of a delayed replica in its open files, too.
+    if (!applier_ || sink_->replaces() || shared_.settings.apply_delay != 0s) unpacker_.reset();
     if (unpacker_) unpacker_->forget_history();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);

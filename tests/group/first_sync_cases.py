@@ -78,6 +78,13 @@ def a_touched_delayed_replica_keeps_its_state_and_says_that_its_lag_has_ended(la
     assert kept() == [[1]] and 'ended the lag' in lab.must('status', B)['notice']
 
 
+@case
+def a_delayed_replica_of_a_group_keeps_the_databases_that_a_sync_changes(lab):
+    create(A, 1), create('a/y.db', 7), lab.must('init', 'a'), lab.start('b', '--apply-delay', '1h'), lab.add('a', 'b'), lab.start('a'), shows(B, 1)
+    insert(lab.waiting(A), 2), os.utime('b/.group'), shows(B, 1, 2)
+    assert lab.saved('b') == [[1]] and 'diverged list' in lab.must('status', 'b')['notice']
+
+
 def configure_replica():
     os.makedirs('b/eu', exist_ok=True), pathlib.Path('b.toml').write_text('[group]\npath = "b"\n[[directory]]\npath = "b/eu"\n')
     return '--config', 'b.toml'
