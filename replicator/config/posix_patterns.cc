@@ -337,21 +337,23 @@ Result<std::optional<Patterns>> take_group(const std::string& path,
     struct Source {
         std::string directory;
         std::string pattern = "*.db";
+        std::string given = {};  // the directory with its links
     };
     std::map<std::pair<std::string, size_t>, Source> sources;
-    std::string root;
+    Source root;
     for (TomlEntry& entry : std::exchange(entries, {})) {
         const auto* text = std::get_if<std::string>(&entry.value);
         const std::string key = text == nullptr ? "" : entry.table + "." + entry.key;
         if (key == "group.path") {
-            root = as_directory(*text);
+            root = {.directory = as_directory(*text), .given = *text};
         } else if (key == "directory.path") {
             sources[{entry.table, entry.table_index}].directory = as_directory(*text);
+            sources[{entry.table, entry.table_index}].given = *text;
         } else if (key == "directory.pattern") {
             sources[{entry.table, entry.table_index}].pattern = *text;
         } else if (key == "database.path") {
-            sources[{entry.table, entry.table_index}] = {as_directory(directory_of(*text)),
-                                                         literal(base_name(*text))};
+            sources[{entry.table, entry.table_index}] = {
+                as_directory(directory_of(*text)), literal(base_name(*text)), directory_of(*text)};
         } else if (entry.table == "group") {
             entry.table = "database";
             entries.push_back(std::move(entry));
@@ -361,19 +363,21 @@ Result<std::optional<Patterns>> take_group(const std::string& path,
                               "and a pattern; settings belong in [group]");
         }
     }
-    if (root.empty() && sources.empty()) return invalid(path + " names no database");
+    if (root.directory.empty() && sources.empty()) return invalid(path + " names no database");
     const auto directory_in = [](const auto& entry) { return entry.second.directory; };
-    if (root.empty()) root = directory_in(*std::ranges::min_element(sources, {}, directory_in));
+    if (root.directory.empty()) root = std::ranges::min_element(sources, {}, directory_in)->second;
     std::vector<std::string> all;
     for (const auto& [table, source] : sources) {
-        if (root.empty() || !source.directory.starts_with(root)) {
+        if (root.directory.empty() || !source.directory.starts_with(root.directory)) {
             return invalid(path +
                            ": the databases of a group lie in one directory or below it; give each "
                            "table a path, and name that directory as `path` in [group]");
         }
-        all.push_back(source.directory.substr(root.size()) + source.pattern);
+        all.push_back(source.directory.substr(root.directory.size()) + source.pattern);
     }
-    entries.push_back({"database", 0, "path", root, 0});
+    // The daemon reports a link in this path that leads elsewhere later.
+    if (!root.given.ends_with('/')) root.given += '/';
+    entries.push_back({"database", 0, "path", root.given, 0});
     Result<Patterns> made = Patterns::of(std::move(all));
     if (!made) return std::move(made).error().in(path);
     if (!sources.empty()) patterns = std::move(*made);

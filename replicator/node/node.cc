@@ -136,8 +136,10 @@ void Node::check_given_path() {
     const std::string& given = options_.given_path;
     if (given.empty() || given == layout_.named()) return;
     const std::string now = real_path(given);
+    // If the path leads nowhere, as from a deleted working directory, no program can write there.
+    const bool leads_somewhere = now.starts_with('/') && path_exists(directory_of(now));
     const std::string sentence =
-        now == layout_.named() || now == layout_.db
+        !leads_somewhere || now == layout_.named() || now == layout_.db
             ? ""
             : given + " leads to " + now + " now, and this daemon replicates only " +
                   layout_.named() + "; turn the link back, or see \"releases\" in docs/files.md";

@@ -49,6 +49,19 @@ def a_service_of_a_group_says_that_its_link_leads_to_another_release(lab):
 
 
 @case
+def a_configured_group_says_that_its_link_leads_to_another_release(lab):
+    create(A, 1), lab.must('init', 'a'), os.symlink('a', 'current'), pathlib.Path('a.toml').write_text('[[directory]]\npath = "current"\n')
+    lab.serve('a', '--config', 'a.toml'), turn_link(lab, 'a', 'next')
+
+
+@case
+def a_path_that_leads_nowhere_is_no_problem(lab):
+    create(A, 1), lab.must('init', A), os.mkdir('next'), os.mkdir('old'), os.symlink('../a', 'old/storage'), os.symlink('old', 'current')
+    lab.serve('a', '--db', 'current/storage/x.db'), os.mkdir('next/storage'), os.remove('current'), os.symlink('next', 'current')
+    eventually(lambda: lab.problems(A)), os.rmdir('next/storage'), eventually(lambda: not lab.problems(A))
+
+
+@case
 def a_database_moves_on_to_another_release_with_its_directory(lab):
     create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a'), os.mkdir('next'), shutil.copy(A, 'next')
     os.rename(A + '-tanist', 'next/x.db-tanist'), lab.must('init', '--keep', 'next/x.db'), lab.serve('a', '--db', 'next/x.db')
