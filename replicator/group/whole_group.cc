@@ -453,6 +453,14 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
     return result;
 }
 
+bool lacks_packed_wal(const SqliteApi& api, const Layout& layout, const std::string& name) {
+    const auto pack = open_to_read(api, layout.db);
+    if (!pack) return false;
+    const auto packed = (*pack)->find(name);
+    std::optional<UsersOfRemovedWals> users;
+    return packed && *packed && is_only_wal_removed(**packed, layout.path_of(name), users);
+}
+
 Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, const Layout& layout,
                                                         const std::string& only) {
     std::map<std::string, std::string> late;
@@ -461,8 +469,9 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !packer_runs(layout, *control)) {
         const FilesCompared files = TANIST_TRY(compare_files(api, layout, only));
-        for (const auto& [name, why] : files.differing)
-            late[name] = "no primary's daemon runs here";
+        for (const auto& [name, why] : files.differing) {
+            if (!lacks_packed_wal(api, layout, name)) late[name] = "no primary's daemon runs here";
+        }
         return late;
     }
     const auto is_other = [&](const std::string& name) { return !only.empty() && name != only; };

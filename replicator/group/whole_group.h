@@ -66,6 +66,8 @@ struct FilesCompared {
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only);
 
+// True if a primary's file has lost commits with its WAL, and its pack has them.
+bool lacks_packed_wal(const SqliteApi& api, const Layout& layout, const std::string& name);
 // Waits until the pack has the commits that the files have now. Returns the names of those for
 // which it has not, with the reason. On a replica the pack is never behind. `only`: one name, or
 // "".

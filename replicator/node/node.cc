@@ -69,7 +69,8 @@ Result<std::unique_ptr<Node>> Node::start(const SqliteApi& api, NodeOptions opti
     Error error = std::move(started).error();
     if (error.is_bad_read) error.message += "; if that lasts, see \"A bad block\" in docs/files.md";
     // Nobody reads the output of an engine that an application started.
-    if (node->control_) node->control_.reset_problems(Topic::other, error.message);
+    const Topic topic = error.code == Errc::corrupt ? Topic::damage : Topic::other;
+    if (node->control_) node->control_.reset_problems(topic, error.message);
     return error;
 }
 

@@ -255,6 +255,7 @@ enum class Topic : uint32_t {
     disk = 30,        // no sync has been under way for long
     comparison = 33,  // Layout::verified() is written, or a later result has no difference
     path = 35,        // the service's path leads to this database again
+    damage = 37,      // as `other`, because files are damaged or have lost commits
     // Notices.
     restore = 2,          // the former WAL is gone
     rule = 4,             // the settings are stored

@@ -1,6 +1,7 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/which_database.h"
 #include "replicator/config/patterns.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/backup.h"
@@ -46,11 +47,10 @@ std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
     const Result<Control> control = Control::open(node.control(), false, false);
     if (control && engine_lives && has_removed_wal(node, *control))
         return "the copy may lack commits, because the -wal was removed; end all programs first";
-    // A start that has found lost commits leaves no role.
-    const bool has_role = control && static_cast<Role>((*control)->role.load()) != Role::unknown;
-    if (control && !has_role && !control->problem().empty())
+    if (control && (*control)->problem_topic == Topic::damage)
         return "the copy may lack commits, because the last start said: " + control->problem();
-    if (has_role) return (*control)->notice_topic == Topic::restore ? control->notice() : "";
+    if (control && static_cast<Role>((*control)->role.load()) != Role::unknown)
+        return (*control)->notice_topic == Topic::restore ? control->notice() : "";
     if (!path_exists(node.waited()) || !path_exists(node.db + "-wal")) return "";
     return "the copy may lack confirmed commits, because no engine has run since the boot; start "
            "tanistd first";
@@ -70,6 +70,10 @@ std::string warning_of(const Layout& layout) {
             !why.empty())
             return why;
     }
+    if (file && text(status, "role") == "primary" && !flag(at(status, "engine"), "alive") &&
+        lacks_packed_wal(linked_sqlite(), node, file->name))
+        return "the copy lacks commits, because the -wal was removed; start tanistd, which gives "
+               "them back";
     if (file && text(status, "role") == "primary" && follows_pack(node, file->name))
         return "the copy may be old, because this file has not caught up since the promotion; "
                "repeat this when it takes writes";

@@ -69,9 +69,9 @@ void find_unlogged(const Layout& layout, const LastChange& last, Findings& findi
                         engine_command(layout)});
 }
 
-std::string why_last_start_failed(const Layout& layout) {
+std::string damage_at_last_start(const Layout& layout) {
     const Result<Control> control = Control::open(layout.control(), false, false);
-    return control && (*control)->problem_topic == Topic::other ? control->problem() : "";
+    return control && (*control)->problem_topic == Topic::damage ? control->problem() : "";
 }
 
 void find_engine(const Layout& layout, const Json& status, Role role, Findings& findings) {
@@ -81,7 +81,7 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
         findings.fails(check, silence, "resume the process, or stop it");
     } else if (flag(at(status, "engine"), "alive")) {
         findings.passes(check, "running");
-    } else if (const std::string why = why_last_start_failed(layout); !why.empty()) {
+    } else if (const std::string why = damage_at_last_start(layout); !why.empty()) {
         findings.fails(check, "not running, and its last start has failed: " + why,
                        "after that: " + start_command(layout, role));
     } else if (role == Role::replica) {
