@@ -134,6 +134,13 @@ groups:
           summary: "{{ $labels.instance }} cannot archive"
           description: "Read the reason with tanist status."
 
+      - alert: TanistArchiveHasGap
+        expr: tanist_archive_lost_records_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.instance }} left its log before they were archived"
+          description: "Run tanist doctor there. This alert ends with the daemon's next start."
+
       - alert: TanistArchiveEnded
         expr: >
           (tanist_takes_writes == 1 unless tanist_archive_failing)

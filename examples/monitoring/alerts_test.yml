@@ -121,6 +121,18 @@ tests:
         exp_samples:
           - {labels: '{instance="b"}', value: 1}
 
+  - name: records that the archive has missed
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_archive_lost_records_total{job="tanist", database="app", instance="a"}', values: 0x20 22x40}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistArchiveHasGap"}', value: 1}
+
   - name: silence is not health
     interval: 15s
     input_series: []

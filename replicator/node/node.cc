@@ -283,6 +283,7 @@ void Node::answer_status_asks() {
         const ArchiveSettings& archive = options_.settings.archive;
         status["lacks_archive"] = !archive.location && archive.command.empty();
         status["lacks_store"] = !archive.location;
+        status["lacks_command"] = archive.command.empty();
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
         status["stock_connections"] = role_.stock_connections().warning();
         const Status room = check_room_for_role(layout_);

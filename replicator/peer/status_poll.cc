@@ -202,6 +202,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.stock_connections = text(json, "stock_connections");
     into.lacks_archive = flag(json, "lacks_archive");
     into.lacks_store = flag(json, "lacks_store");
+    into.lacks_command = flag(json, "lacks_command");
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
@@ -247,6 +248,9 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
         (said.lacks_archive || (said.lacks_store && archive.contains("base")))) {
         add(" has no archive, so nothing is archived while it leads; give it this node's archive "
             "settings");
+    } else if (said.lacks_command && archive.is_object() &&
+               (flag(archive, "has_command") || !archive.contains("base"))) {
+        add(" has no archive_command, so that command gets nothing while it leads");
     }
     return lacks;
 }

@@ -61,6 +61,7 @@ struct PolledStatus {
     uint32_t needed = 0;              // replicas, by the connections of the last primary
     bool lacks_archive = false;       // a replica says that it would archive nothing as the primary
     bool lacks_store = false;         // the same, apart from its archive_command
+    bool lacks_command = false;       // it has no archive_command
     bool lacks_max_lag = false;       // likewise
     // Set only if the node votes.
     bool votes = false;

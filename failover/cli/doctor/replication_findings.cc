@@ -294,6 +294,12 @@ std::string why_refused_by(const Json& status, const std::string& endpoint) {
     return "";
 }
 
+// A node that waits for its first primary has no cluster.
+bool is_of_other_cluster(const Json& status, const PolledStatus& said) {
+    const std::optional<ClusterId> cluster = from_hex<ClusterId>(said.cluster);
+    return cluster && !cluster->is_zero() && said.cluster != text(status, "cluster");
+}
+
 // After a failover, no node may be left that knows this primary's settings.
 void find_successor(const Json& status, const PolledStatus& said, Findings& findings) {
     for (const Json& member : at(status, "members")) {
@@ -306,7 +312,7 @@ void find_successor(const Json& status, const PolledStatus& said, Findings& find
 void find_replicas(const Layout& layout, const Json& status, const LastChange& last,
                    Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
-    if (replicas.empty()) {
+    if (std::ranges::all_of(replicas, &Member::witness)) {
         const std::string place = layout.is_group() ? "replica/" : "replica.db";
         findings.warns("replicas", "there is none: nothing is replicated",
                        "tanistd --db " + place +
@@ -319,6 +325,13 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             said.reached && !why.empty()) {
             findings.fails("replicas", endpoint + " refuses this primary: " + why,
                            "see the status there, and docs/errors.md");
+        } else if (is_of_other_cluster(status, said)) {
+            findings.fails("replicas", endpoint + " belongs to another cluster",
+                           "tanist members remove " + layout.argument() + " " + endpoint);
+        } else if (said.role == "primary" && said.epoch.value > number(status, "epoch")) {
+            findings.fails("replicas",
+                           endpoint + " is the primary of a later epoch, so this node has old data",
+                           "to follow it: " + start_command(layout, Role::replica));
         } else if (said.role == "replica" && said.log_end < last.position) {
             findings.fails("replicas",
                            endpoint + " lacks the commits after " + to_string(said.log_end),
