@@ -149,6 +149,20 @@ void Node::check_given_path() {
     control_.set_problem(Topic::path, sentence);
 }
 
+// If all nodes share one configuration, an application may be started beside the witness, too.
+void Node::check_witness_is_empty() {
+    if (role() != Role::witness) return;
+    std::string found = is_missing_or_empty(layout_.db) ? "" : layout_.db;
+    if (layout_.is_group()) {
+        const auto names = list_files(layout_, "", options_.patterns);
+        if (names && !names->empty()) found = layout_.path_of(names->front());
+    }
+    constexpr const char* kRemedy =
+        " exists, and a witness replicates nothing; let its programs use the primary, and move "
+        "that file away";
+    control_.set_problem(Topic::database, found.empty() ? "" : found + kRemedy);
+}
+
 Status Node::bind() {
     limit_heap_growth(kHeapGrowthBytesMax);
     TANIST_TRY(peer_auth_.open());
@@ -398,6 +412,7 @@ void Node::wait_finished(int wake_fd) {
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
         check_given_path();
+        check_witness_is_empty();
         role_.stock_connections().maintain(layout_, control_, role());
         // An engine that stands in may lack the service's settings.
         if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);

@@ -55,6 +55,7 @@ class Node final : RoleHost {
     Status open_log_key();
     void check_log_key();
     void check_given_path();
+    void check_witness_is_empty();
     void delete_old_copies(Nanos keep);
     Status bind();
     Status start_threads();

@@ -453,12 +453,6 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (live && role == Role::replica) add_notice(json, describe_long_wal(layout));
     if (role == Role::primary && (!live || control->rule_follows_files.load() != 0))
         add_notice(json, describe_overridden(layout));
-    if (role == Role::witness && !is_missing_or_empty(layout.db)) {
-        add_problem(json, "witness",
-                    layout.db +
-                        " exists, and a witness replicates nothing; let its programs use the "
-                        "primary, and move that file away");
-    }
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);

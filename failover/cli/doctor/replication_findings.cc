@@ -98,9 +98,8 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
     if (std::string problem = text(at(status, "problems"), "engine"); !problem.empty()) {
         findings.fails(check, problem, "see " + layout.engine_log());
     }
-    for (const char* kind : {"settings", "witness"}) {
-        if (std::string problem = text(at(status, "problems"), kind); !problem.empty())
-            findings.fails(check, problem, "");
+    if (std::string problem = text(at(status, "problems"), "settings"); !problem.empty()) {
+        findings.fails(check, problem, "");
     }
     if (text(status, "link") == "waiting" && flag(at(status, "engine"), "alive"))
         findings.warns(check, "no primary is connected",
