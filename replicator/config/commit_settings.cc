@@ -13,6 +13,7 @@ namespace {
 using Names = std::span<const char* const>;
 
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
+constexpr const char* kCommand = "COMMAND";
 
 Status apply_rule(const std::string& path, Names names, Settings& settings) {
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
@@ -69,6 +70,14 @@ std::string setting_text(const Settings& settings, const std::string& name) {
     if (name == "keep") return duration_text(archive.keep);
     if (name == "encrypt_at_rest") return settings.encrypt_at_rest ? "true" : "false";
     if (name == "encrypt_at_rest_key") return settings.encrypt_at_rest_key;
+    if (name == "apply_delay") return duration_text(settings.apply_delay);
+    if (name == "keep_removed") return duration_text(settings.keep_removed);
+    if (name == "nofailover") return settings.failover.nofailover ? "true" : "false";
+    const auto hide = [](const std::string& command) { return command.empty() ? "" : kCommand; };
+    if (name == "archive_command") return hide(archive.command);
+    if (name == "on_promote") return hide(settings.hooks.on_promote);
+    if (name == "on_demote") return hide(settings.hooks.on_demote);
+    if (name == "on_fence") return hide(settings.hooks.on_fence);
     const CommitPolicy& commit = settings.commit;
     if (name == "ack") return to_string(commit.rule);
     if (name == "commit_mode") return to_string(commit.mode);
@@ -96,15 +105,17 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
 std::string describe_overridden(const Layout& layout) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings) return "";
-    for (const auto& [name, path] :
-         {std::pair("archive", layout.archive_rule()), std::pair("ack", layout.rule())}) {
-        const std::string in_file = setting_text(file_of(*settings), name);
-        const std::string in_force = setting_text(*settings, name);
-        if (in_file == in_force || in_file == setting_text({}, name)) continue;
-        return std::string(name) + " = " + toml_quote(in_force) +
-               " is remembered from a program or service, and goes before tanist.toml; to end "
-               "that, remove " +
-               path + " and restart the engine";
+    for (const auto& [names, path] : {std::pair(Names(kArchiveSettings), layout.archive_rule()),
+                                      std::pair(Names(kCommitSettings), layout.rule())}) {
+        for (const std::string name : names) {
+            const std::string in_file = setting_text(file_of(*settings), name);
+            const std::string in_force = setting_text(*settings, name);
+            if (in_file == in_force || in_file == setting_text({}, name)) continue;
+            return name + " = " + toml_quote(in_force) +
+                   " is remembered from a program or service, and goes before tanist.toml; to end "
+                   "that, remove " +
+                   path + " and restart the engine";
+        }
     }
     return "";
 }
@@ -117,6 +128,29 @@ std::string rule_as_environment(const Layout& layout) {
             words += environment_name(name) + "=" + shell_word(setting_text(*settings, name)) + " ";
     }
     return words;
+}
+
+// Root may paste these words, and the database's owner can write the file. So each value is
+// checked.
+ServiceWords read_service_words(const Layout& layout) {
+    ServiceWords words;
+    const Result<std::vector<TomlEntry>> entries = read_toml(layout.service());
+    for (const TomlEntry& entry : entries ? *entries : std::vector<TomlEntry>()) {
+        if (std::ranges::count(kServiceSettings, entry.key) == 0) continue;
+        Settings checked;
+        const std::string given = plain_text(entry.value);
+        if (given != kCommand && !apply_setting(checked, entry.key, given)) continue;
+        const std::string value = given == kCommand ? given : setting_text(checked, entry.key);
+        if (value == kCommand)
+            words.options += " " + option_name(entry.key) + " " + value;
+        else
+            words.environment += environment_name(entry.key) + "=" + value + " ";
+    }
+    return words;
+}
+
+Status keep_service_settings(const Layout& layout, const Settings& service) {
+    return keep_differences(layout.service(), kServiceSettings, service, "");
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {

@@ -9,6 +9,9 @@
 // The settings of the archive are kept in the same way, in <db>-tanist/archive-rule. Otherwise an
 // engine that another program starts would archive nothing, or without encryption. If they change
 // in tanist.toml later, that file takes precedence again.
+//
+// A start by hand would drop a service's other settings, and some of them protect data. Those are
+// noted in <db>-tanist/service. Nothing obeys that file: it only completes the advice for a start.
 #pragma once
 
 #include <array>
@@ -23,7 +26,11 @@ constexpr std::array<const char*, 5> kCommitSettings = {"ack", "commit_mode", "a
                                                         "on_timeout", "max_lag"};
 constexpr std::array<const char*, 6> kArchiveSettings = {
     "archive", "archive_every", "base_every", "keep", "encrypt_at_rest", "encrypt_at_rest_key"};
+constexpr std::array<const char*, 7> kServiceSettings = {
+    "apply_delay", "keep_removed", "nofailover", "archive_command",
+    "on_promote",  "on_demote",    "on_fence"};
 // Requires: `name` is in one of these lists. Returns the text that apply_setting() accepts.
+// A command may hold a secret, so its text is "COMMAND".
 std::string setting_text(const Settings& settings, const std::string& name);
 // Whether an engine may inherit this "NAME=value" from the program that starts it. The engine
 // serves all programs, so commits, archive and replicas follow its files. LD_PRELOAD would give it
@@ -31,10 +38,18 @@ std::string setting_text(const Settings& settings, const std::string& name);
 bool is_for_engine(std::string_view variable);
 // Reads tanist.toml, then the files `rule` and `archive-rule`.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
-// "" unless one of the latter files goes before an `ack` or `archive` that tanist.toml names.
+// "" unless one of the latter files goes before a setting that tanist.toml names.
 std::string describe_overridden(const Layout& layout);
 // The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". "": there is none.
 std::string rule_as_environment(const Layout& layout);
+// The content of `service` as words for a shell. Both parts may be empty.
+struct ServiceWords {
+    std::string environment;  // "TANIST_APPLY_DELAY=1h "
+    std::string options;      // " --on-promote COMMAND"
+    bool operator==(const ServiceWords&) const = default;
+};
+ServiceWords read_service_words(const Layout& layout);
+Status keep_service_settings(const Layout& layout, const Settings& service);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
 // there are none, removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);

@@ -8,6 +8,7 @@
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/group/saved_copies.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
@@ -119,6 +120,8 @@ Status Node::open() {
 Status Node::open_log_key() {
     if (role_.file().role == Role::witness) return ok_status();
     options_.settings.log_key = TANIST_TRY(log_cipher(layout_, options_.settings));
+    if (!options_.settings.encrypt_at_rest && !options_.settings.encrypt_at_rest_key.empty())
+        note(NoteLevel::warning, "encrypt_at_rest_key encrypts nothing without encrypt_at_rest");
     check_log_key();
     return ok_status();
 }
@@ -187,9 +190,19 @@ Status Node::start_threads() {
     role_.run_missed_hooks();
     keep_replica_rule();
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
+    if (!options_.stands_in) note_service_settings();
     open_admin_socket();
     thread_ = std::thread([this] { run(); });
     return ok_status();
+}
+
+// The note only completes an advice, so a failure stops nothing.
+void Node::note_service_settings() {
+    const ServiceWords last = read_service_words(layout_);
+    if (!keep_service_settings(layout_, options_.settings)) return;
+    if (last == ServiceWords() || last == read_service_words(layout_)) return;
+    note(NoteLevel::warning, "this service has other settings than the last one",
+         {{"last", last.environment + last.options}});
 }
 
 void Node::open_admin_socket() {

@@ -59,6 +59,7 @@ class Node final : RoleHost {
     void delete_old_copies(Nanos keep);
     Status bind();
     Status start_threads();
+    void note_service_settings();
     void open_admin_socket();
     void keep_replica_rule();
     void repeat_failed_steps();

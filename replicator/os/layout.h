@@ -4,6 +4,7 @@
 //   tanist.toml   settings, edited by people                config/settings.h
 //   rule          commit settings from a service's options  config/commit_settings.h
 //   archive-rule  the same for the archive                  config/commit_settings.h
+//   service       the last service's other settings         config/commit_settings.h
 //   archive-disk  the disk of the archive's directory       store/store.h
 //   identity      this node's Ed25519 seed, 0600            members/identity.h
 //   node          role, cluster and group ids, epoch; text  config/node_file.h
@@ -94,6 +95,7 @@ struct Layout {
     std::string settings() const { return directory + "/tanist.toml"; }
     std::string rule() const { return directory + "/rule"; }
     std::string archive_rule() const { return directory + "/archive-rule"; }
+    std::string service() const { return directory + "/service"; }
     std::string archive_disk() const { return directory + "/archive-disk"; }
     std::string identity() const { return directory + "/identity"; }
     std::string node() const { return directory + "/node"; }

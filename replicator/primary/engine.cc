@@ -271,7 +271,7 @@ void Engine::State::publish_rule() {
     const std::string before = rule_as_environment(layout);
     keep_rules();
     if (!before.empty() && before != rule_as_environment(layout)) {
-        note(NoteLevel::warning, "this service lacks settings for commits that the last one had",
+        note(NoteLevel::warning, "this service has other settings for commits than the last one",
              {{"before", before}, {"ack", to_string(options.settings.commit.rule)}});
     }
 }

@@ -78,9 +78,8 @@ Status Replica::State::open(bool replace) {
     shared.control->role.store(static_cast<uint32_t>(Role::replica));
     shared.held = TANIST_TRY(is_held(shared.layout));
     shared.control->held.store(shared.held.load() ? 1 : 0);
-    const auto delay_ns = static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count());
-    if (shared.control->apply_delay_ns.exchange(delay_ns) > delay_ns)
-        note(NoteLevel::warning, "apply_delay is shorter than before, so commits apply sooner");
+    shared.control->apply_delay_ns.store(
+        static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));
     shared.control.reset_problems();
     shared.control.reset_notices();
     shared.control.set_archive(ArchiveKind::store, {});

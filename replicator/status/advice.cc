@@ -10,16 +10,12 @@ bool needs_service(const Layout& layout, Role role) {
     return role == Role::replica || role == Role::witness || has_voters(layout);
 }
 
-// A start without the last service's rule or delay would end them at once.
+// A start without the last service's settings would end its rule or delay at once.
 std::string start_command(const Layout& layout, Role role) {
-    using std::chrono::milliseconds;
-    const Result<Control> control = Control::open(layout.control(), false, false);
-    const Nanos delay(control && role == Role::replica ? (*control)->apply_delay_ns.load() : 0);
-    return rule_as_environment(layout) + "tanistd --db " + layout.argument() +
+    const ServiceWords last = read_service_words(layout);
+    return rule_as_environment(layout) + last.environment + "tanistd --db " + layout.argument() +
            (role == Role::witness ? " --witness" : "") +
-           (needs_service(layout, role) ? " --listen ENDPOINT" : "") +
-           (delay == 0ns ? ""
-                         : " --apply-delay " + duration_text(duration_cast<milliseconds>(delay)));
+           (needs_service(layout, role) ? " --listen ENDPOINT" : "") + last.options;
 }
 
 std::string stopped_advice(const Layout& layout, Role role, bool is_superseded) {

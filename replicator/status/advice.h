@@ -10,8 +10,8 @@ namespace tanist {
 
 // True if no application can start this node's daemon.
 bool needs_service(const Layout& layout, Role role);
-// "tanistd --db app.db", with the options that the role needs, and the last service's rule and
-// delay.
+// "tanistd --db app.db", with the options that the role needs, and the last service's settings that
+// protect data.
 std::string start_command(const Layout& layout, Role role);
 // The problem of a node whose engine or daemon does not run.
 std::string stopped_advice(const Layout& layout, Role role, bool is_superseded);

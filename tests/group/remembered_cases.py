@@ -1,4 +1,7 @@
 """A setting is dropped, overridden or unreadable, and the status or the command says so."""
+import shutil
+import socket
+
 from groups import *
 from sync_cases import A, B, set_up, start
 
@@ -42,11 +45,19 @@ def init_makes_no_empty_database_before_an_archive(lab):
 
 
 @case
-def the_advice_for_a_stopped_replica_keeps_its_delay(lab):
-    start(lab, 'b', '--apply-delay', '1h'), lab.stop('b')
-    assert '--apply-delay 1h`' in lab.problems(B)
+def the_advice_for_a_stopped_replica_keeps_what_protects_its_data(lab):
+    with unittest.mock.patch.dict(os.environ, TANIST_KEEP_REMOVED='7d'):
+        start(lab, 'b', '--apply-delay', '1h', '--archive-command', 'secret %p'), lab.stop('b')
+    said = lab.problems(B)
+    assert '`TANIST_APPLY_DELAY=1h TANIST_KEEP_REMOVED=7d TANIST_NOFAILOVER=true tanistd' in said and said.endswith(' --archive-command COMMAND`')
     start(lab, 'b')
-    assert 'apply_delay is shorter' in open('b.log').read()
+    assert 'other settings than the last one' in open('b.log').read()
+
+
+@case
+def the_advice_for_a_start_takes_no_text_from_the_owner(lab):
+    start(lab, 'b'), lab.stop('b'), pathlib.Path(B + '-tanist/service').write_text('apply_delay = "1h; echo"\non_fence = "echo"\necho = "1"\n')
+    assert 'echo' not in lab.problems(B)
 
 
 def serve_once_with_ack(lab, rule):
@@ -59,7 +70,7 @@ def the_advice_for_a_stopped_primary_keeps_its_rule(lab):
     create(A, 1), lab.must('init', A), serve_once_with_ack(lab, 'durable:1')
     assert 'TANIST_ACK=durable:1 tanistd --db' in str(lab.tanist('doctor', A))
     start(lab, 'a')
-    assert 'lacks settings for commits' in open('a.log').read()
+    assert 'other settings for commits' in open('a.log').read()
 
 
 @case
@@ -74,6 +85,12 @@ def a_remembered_ack_that_overrides_the_file_is_a_notice(lab):
 def a_program_that_ends_the_archive_of_the_file_leaves_a_notice(lab):
     archive_and_stop(lab), shell(lab, 'SELECT * FROM t', ARCHIVE='off'), shell(lab, 'INSERT INTO t VALUES(2)')
     assert 'archive = "off" is remembered' in lab.must('status', A)['notice']
+
+
+@case
+def a_program_that_shortens_keep_leaves_a_notice(lab):
+    archive_and_stop(lab), SETTINGS.write_text(SETTINGS.read_text() + 'keep = "365d"\n'), shell(lab, 'SELECT * FROM t', KEEP='1h')
+    assert 'keep = "1h" is remembered' in lab.must('status', A)['notice']
 
 
 @case
@@ -101,10 +118,53 @@ def a_uri_that_asks_for_replication_refuses_a_setting_of_the_engine(lab):
 
 @case
 def a_database_at_a_witness_is_a_problem(lab):
-    start(lab, 'a', '--witness'), create(A, 1)
-    assert 'a witness replicates nothing' in lab.problems(A) and 'a witness replicates nothing' in failures(lab, A)
-    os.remove(A)
-    assert not lab.problems(A)
+    start(lab, 'a', '--witness'), create(A, 1), eventually(lambda: 'a witness replicates nothing' in lab.problems(A))
+    assert 'a witness replicates nothing' in failures(lab, A)
+    os.remove(A), eventually(lambda: not lab.problems(A))
+
+
+@case
+def a_database_in_the_directory_of_a_witness_is_a_problem(lab):
+    create(A, 1), lab.serve('a', '--db', 'a/', '--witness'), eventually(lambda: 'x.db exists, and a witness' in lab.problems('a'))
+
+
+@case
+def a_successor_without_the_archive_command_is_named(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'b', '--archive', 'archive'), lab.add(A, 'b')
+    start(lab, 'a', '--archive', 'archive', '--archive-command', 'true %p'), eventually(lambda: 'has no archive_command' in str(lab.tanist('doctor', A)))
+
+
+@case
+def doctor_of_a_stopped_former_primary_names_its_successor(lab):
+    create(A, 1), set_up(lab), lab.kill('a'), lab.must('promote', B, '--yes', '--force', '--accept-loss', '--assert-fenced', socket.gethostname())
+    assert 'primary of a later epoch' in failures(lab, A)
+
+
+@case
+def doctor_knows_a_replica_that_has_joined_another_cluster(lab):
+    create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a'), lab.stop('b'), shutil.rmtree('b'), os.mkdir('c'), create('c/x.db', 7)
+    lab.must('init', 'c/x.db'), start(lab, 'b'), lab.add('c/x.db', 'b'), start(lab, 'c'), shows(B, 7)
+    assert 'another cluster' in failures(lab, A)
+
+
+@case
+def doctor_counts_no_witness_as_a_replica(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'w', '--witness'), lab.add(A, 'w')
+    assert 'nothing is replicated' in str(lab.tanist('doctor', A))
+
+
+@case
+def a_harmless_failure_of_a_start_casts_no_doubt_on_the_database(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'b'), lab.refusal('--db', A, '--listen', lab.endpoint('b'))
+    assert failures(lab, A) == '[]' and not lab.must('backup', A, 'copy').get('warning')
+
+
+@case
+def a_backup_of_a_group_knows_which_side_has_lost_a_wal(lab):
+    create(A, 1), lab.cluster(ack='durable:1'), lab.program(A, 'INSERT INTO t VALUES(2)')
+    lab.kill('a'), lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove(A + '-wal'), os.remove(A + '-shm')
+    assert 'lacks commits' in lab.must('backup', A, 'file')['warning']
+    lab.must('backup', 'a', 'all'), shows('all/x.db', 1, 2)
 
 
 @case
