@@ -98,7 +98,9 @@ def overlap_reads(lab, parameters=''):
     eventually(lambda: wal_mebibytes(B))
     readers = [sqlite3.connect(f'file:{B}?vfs={stock_vfs()}{parameters}', uri=True, timeout=PATIENCE) for _ in range(2)]
     def take_turns():
-        readers[0].executescript('BEGIN; SELECT count(*) FROM t'), readers[1].commit(), readers.reverse()
+        # findings/read-only-select-fails-as-a-write.sh
+        readers[0].execute('BEGIN'), eventually(lambda: not failure(readers[0], 'SELECT count(*) FROM t'))
+        readers[1].commit(), readers.reverse()
     take_turns(), restarts(B, writers, 3, take_turns)
     writers.kill(), [one.close() for one in readers], become_equal('a', 'b')
 
