@@ -13,7 +13,7 @@ namespace {
 using Names = std::span<const char* const>;
 
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
-constexpr const char* kCommand = "COMMAND";
+constexpr const char* kCommand = "<COMMAND>";        // a shell refuses that
 
 Status apply_rule(const std::string& path, Names names, Settings& settings) {
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
@@ -122,29 +122,34 @@ std::string describe_overridden(const Layout& layout) {
 
 std::string rule_as_environment(const Layout& layout) {
     const Result<Settings> settings = read_settings_with_rule(layout);
+    if (!settings) return "";
     std::string words;
     for (const char* name : kCommitSettings) {
-        if (settings && setting_text(*settings, name) != setting_text(file_of(*settings), name))
+        const std::string in_file = setting_text(file_of(*settings), name);
+        if (in_file == setting_text({}, name) && in_file != setting_text(*settings, name))
             words += environment_name(name) + "=" + shell_word(setting_text(*settings, name)) + " ";
     }
     return words;
 }
 
-// Root may paste these words, and the database's owner can write the file. So each value is
-// checked.
+// Root may paste these words, and the database's owner can write the file. So no text is copied.
 ServiceWords read_service_words(const Layout& layout) {
-    ServiceWords words;
     const Result<std::vector<TomlEntry>> entries = read_toml(layout.service());
-    for (const TomlEntry& entry : entries ? *entries : std::vector<TomlEntry>()) {
+    const Result<Settings> file = read_settings(layout.settings());
+    ServiceWords words;
+    if (!entries || !file) return words;
+    for (const TomlEntry& entry : *entries) {
         if (std::ranges::count(kServiceSettings, entry.key) == 0) continue;
-        Settings checked;
-        const std::string given = plain_text(entry.value);
-        if (given != kCommand && !apply_setting(checked, entry.key, given)) continue;
-        const std::string value = given == kCommand ? given : setting_text(checked, entry.key);
-        if (value == kCommand)
-            words.options += " " + option_name(entry.key) + " " + value;
-        else
-            words.environment += environment_name(entry.key) + "=" + value + " ";
+        Settings last = *file;
+        if (plain_text(entry.value) == kCommand) {
+            words.options += " " + option_name(entry.key) + " " + kCommand;
+        } else if (apply_setting(last, entry.key, plain_text(entry.value)) &&
+                   (last.apply_delay > file->apply_delay ||
+                    last.keep_removed > file->keep_removed ||
+                    last.failover.nofailover > file->failover.nofailover)) {
+            words.environment +=
+                environment_name(entry.key) + "=" + setting_text(last, entry.key) + " ";
+        }
     }
     return words;
 }

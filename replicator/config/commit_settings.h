@@ -30,7 +30,7 @@ constexpr std::array<const char*, 7> kServiceSettings = {
     "apply_delay", "keep_removed", "nofailover", "archive_command",
     "on_promote",  "on_demote",    "on_fence"};
 // Requires: `name` is in one of these lists. Returns the text that apply_setting() accepts.
-// A command may hold a secret, so its text is "COMMAND".
+// A command may hold a secret, so its text is "<COMMAND>".
 std::string setting_text(const Settings& settings, const std::string& name);
 // Whether an engine may inherit this "NAME=value" from the program that starts it. The engine
 // serves all programs, so commits, archive and replicas follow its files. LD_PRELOAD would give it
@@ -40,12 +40,13 @@ bool is_for_engine(std::string_view variable);
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
 // "" unless one of the latter files goes before a setting that tanist.toml names.
 std::string describe_overridden(const Layout& layout);
-// The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". "": there is none.
+// The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". It leaves out what
+// tanist.toml sets.
 std::string rule_as_environment(const Layout& layout);
-// The content of `service` as words for a shell. Both parts may be empty.
+// The content of `service` as words for a shell, as far as it protects more than tanist.toml.
 struct ServiceWords {
     std::string environment;  // "TANIST_APPLY_DELAY=1h "
-    std::string options;      // " --on-promote COMMAND"
+    std::string options;      // " --on-promote <COMMAND>"
     bool operator==(const ServiceWords&) const = default;
 };
 ServiceWords read_service_words(const Layout& layout);

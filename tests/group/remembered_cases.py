@@ -49,9 +49,16 @@ def the_advice_for_a_stopped_replica_keeps_what_protects_its_data(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_KEEP_REMOVED='7d'):
         start(lab, 'b', '--apply-delay', '1h', '--archive-command', 'secret %p'), lab.stop('b')
     said = lab.problems(B)
-    assert '`TANIST_APPLY_DELAY=1h TANIST_KEEP_REMOVED=7d TANIST_NOFAILOVER=true tanistd' in said and said.endswith(' --archive-command COMMAND`')
+    assert '`TANIST_APPLY_DELAY=1h TANIST_KEEP_REMOVED=7d TANIST_NOFAILOVER=true tanistd' in said and said.endswith(' --archive-command <COMMAND>`')
     start(lab, 'b')
     assert 'other settings than the last one' in open('b.log').read()
+
+
+@case
+def the_advice_for_a_start_weakens_nothing_that_the_file_sets(lab):
+    start(lab, 'b', '--apply-delay', '1s'), lab.stop('b'), pathlib.Path(B + '-tanist/tanist.toml').write_text('apply_delay = "1h"\n')
+    create(A, 1), lab.must('init', A), SETTINGS.write_text('ack = "durable:1"\n'), serve_once_with_ack(lab, 'async')
+    assert 'TANIST_' not in lab.problems(B) + str(lab.tanist('doctor', A))
 
 
 @case
