@@ -7,6 +7,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/record_check.h"
 #include "replicator/sync/staging.h"
@@ -56,14 +57,17 @@ bool is_wal_cut(SqliteHandle& database) {
 
 // A reader's open may leave a database of one page, and so may a sync's. Tables need more. The copy
 // of another replica has no commits of its own.
-bool has_own_data(const SqliteApi& api, const std::string& db) {
-    if (is_missing_or_empty(db)) return false;
-    const auto handle = SqliteHandle::open(api, db, {.checkpoints_at_close = false});
-    Result<PageReader> pages = handle ? PageReader::open(**handle) : handle.error();
-    if (!pages) return true;
-    Bytes page_1(pages->page_bytes());
-    return !pages->read_as_stored(1, page_1) ||
-           (pages->db_pages() > 1 && !is_replica_page_1(page_1));
+// A connection would leave a -wal and -shm of this user, and may keep a last close from its
+// checkpoint.
+Result<bool> has_own_data(const std::string& db) {
+    const uint64_t bytes = TANIST_TRY(stat_if_there(db)).bytes;
+    if (bytes == 0) return false;
+    DatabaseHeader header{};
+    const File file = TANIST_TRY(File::open_unchecked(db, File::Mode::read));
+    TANIST_TRY(file.read_at(0, header));
+    if (!std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), header.begin())) return true;
+    const bool has_frames = TANIST_TRY(stat_if_there(db + "-wal")).bytes > kWalHeaderBytes;
+    return !is_replica_page_1(header) && (has_frames || bytes > page_bytes_in(header));
 }
 
 }  // namespace
@@ -154,12 +158,13 @@ Status ApplyLoop::may_replace_file() const {
 }
 
 // A program may make its database at the path after the first start has found that path empty.
-// Every file that has got pages from a sync has an intent.
+// Every file that has got pages from a sync has an intent. If a sink has the file open, it watches
+// that file itself, and a close here would drop its locks.
 Status ApplyLoop::refuse_foreign_database() {
     const Layout& layout = shared_.layout;
-    if (applier_ || TANIST_TRY(intent_.read())) return ok_status();
+    if (applier_ || (sink_ && !sink_->replaces()) || TANIST_TRY(intent_.read())) return ok_status();
     const bool is_foreign =
-        !TANIST_TRY(is_there(layout.replace())) && has_own_data(shared_.api, layout.db);
+        !TANIST_TRY(is_there(layout.replace())) && TANIST_TRY(has_own_data(layout.db));
     const std::string sentence =
         layout.db +
         " holds another database, so this replica takes no sync; move that file away, or start "
@@ -351,11 +356,7 @@ void ApplyLoop::run() {
         if (unpacker_ && applier_ && !syncing_ && published == publications_) publish_applied();
         const bool idle = has_rested();
         maintain_former_readers();
-        // For the status. Once a file is reported, further opens would only disturb its program.
-        if (idle && !applier_ &&
-            (shared_.control.problem(Topic::database).empty() ||
-             is_missing_or_empty(shared_.layout.db)))
-            static_cast<void>(refuse_foreign_database());
+        if (idle) static_cast<void>(refuse_foreign_database());  // for the status
         if (applier_ && !syncing_) maintain_database(idle);
         if (applier_ && !syncing_) maintain(idle);
         end_turn();

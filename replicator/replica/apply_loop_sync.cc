@@ -72,6 +72,7 @@ Status doubt_all_files(const Layout& layout) {
 void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     sync_number_ = command.number;
     if (!syncing_) apply_what_is_due();
+    sink_.reset();
     if (const Status ours = refuse_foreign_database(); !ours) return sync_failed(ours.error());
     // Readers that have the lost files open would mix them with the new ones.
     if (wal_is_lost_ && file_.others())
