@@ -186,7 +186,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
         const PackedFile& packed = *found;
         if (packed.tag == known_.tag) return true;
         auto pages = TANIST_TRY(pack.changed_since(packed, known_.tag));
-        if (pages && !doubted_) {
+        if (pages) {
             if (pages->size() > bytes_max / packed.page_bytes) return false;
             if (!TANIST_TRY(write_closed(pack, packed, *pages)))
                 TANIST_TRY(write(pack, packed, std::move(*pages), known_.place.stamp, bytes_max));

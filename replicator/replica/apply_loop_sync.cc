@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "replicator/group/file_copy.h"
-#include "replicator/group/whole_group.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/apply_loop.h"
@@ -22,14 +21,18 @@ uint64_t bytes_of(const PageReader& pages) {
     return uint64_t{pages.db_pages()} * pages.page_bytes();
 }
 
-// Returns the path of a writable copy in Layout::removed(). It leaves room for the install of
-// `new_bytes`, and for the log.
-Result<std::string> save_database(PageReader& pages, const Layout& layout, uint64_t new_bytes) {
+// A copy must leave room for the install of `new_bytes`, and for the log.
+Status check_room_for_copy(const Layout& layout, uint64_t bytes, uint64_t new_bytes) {
     constexpr uint64_t kSpareBytes = 256u << 20;
+    if (TANIST_TRY(free_bytes(layout.directory)) >= 2 * (bytes + new_bytes) + kSpareBytes)
+        return ok_status();
+    return Error{Errc::no_space, "the disk has too little room"};
+}
+
+// Returns the path of a writable copy in Layout::removed().
+Result<std::string> save_database(PageReader& pages, const Layout& layout) {
     constexpr uint64_t kPartBytes = 1u << 20;
     const uint64_t bytes = bytes_of(pages);
-    if (TANIST_TRY(free_bytes(layout.directory)) < 2 * (bytes + new_bytes) + kSpareBytes)
-        return Error{Errc::no_space, "the disk has too little room"};
     const auto fill = [&](File& out) -> Status {
         Bytes part;
         for (uint64_t at = 0; at < bytes; at += part.size()) {
@@ -57,12 +60,19 @@ Result<std::string> save_at_log_end(const ReplicaShared& shared) {
     return path;
 }
 
-// The unpacker saves a doubted file before it changes that file.
-Status doubt_all_files(const Layout& layout) {
-    NameSet doubted = TANIST_TRY(read_names(layout.doubted()));
-    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
-    doubted.insert(names.begin(), names.end());
-    return write_names(layout.doubted(), doubted);
+// Copies each database of the pack to Layout::removed(). Which ones the sync changes is not known
+// yet.
+Result<std::string> save_group(const SqliteApi& api, const Layout& layout) {
+    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
+    TANIST_TRY(pack->begin_read());
+    const std::vector<std::string> names = TANIST_TRY(pack->names());
+    for (const std::string& name : names) {
+        TANIST_TRY(check_name(name));
+        const PackedFile packed = TANIST_TRY(pack->find(name)).value_or(PackedFile{});
+        const std::string path = TANIST_TRY(dated_path(layout.removed(), name));
+        TANIST_TRY(extract(*pack, packed, {.path = path, .synced = true}));
+    }
+    return layout.removed();
 }
 
 }  // namespace
@@ -162,14 +172,9 @@ void ApplyLoop::sync_failed(const Error& error) {
 // state. Commits may wait for this replica, so the sync goes on without a copy.
 void ApplyLoop::save_former_state() {
     const bool is_delayed = applier_ && shared_.settings.apply_delay != 0s;
-    if (is_delayed && shared_.layout.is_group()) {
-        const Status kept = doubt_all_files(shared_.layout);
-        const std::string files = kept ? "; for the former files see: tanist diverged list"
-                                       : "; the former files are not kept: " + kept.error().message;
-        shared_.control.set_notice(Topic::lag, kLagHasEnded + files);
-    }
-    if (shared_.layout.is_group() || shared_.installing.load() ||
-        (!is_delayed && shared_.settings.keep_removed == 0s))
+    const bool is_group = shared_.layout.is_group();
+    if (shared_.installing.load() ||
+        (!is_delayed && (is_group || shared_.settings.keep_removed == 0s)))
         return;
     // Another program may have made the file, so that no applier has it.
     std::unique_ptr<SqliteHandle> other;
@@ -187,13 +192,17 @@ void ApplyLoop::save_former_state() {
     const bool is_worth =
         is_delayed || (changed != 0 && bytes <= std::max(kAlwaysSavedBytes, 4 * changed));
     if (!is_worth || std::exchange(saved_at_, applied()) == applied()) return;
-    const Result<std::string> copy = save_database(*pages, shared_.layout, sync.bytes_total);
+    const Status room = check_room_for_copy(shared_.layout, bytes, sync.bytes_total);
+    const Result<std::string> copy = !room      ? room.error()
+                                     : is_group ? save_group(shared_.api, shared_.layout)
+                                                : save_database(*pages, shared_.layout);
     const std::string sentence =
         "the state before the sync " +
         (copy ? "is kept for a while as " + *copy : "is not kept: " + copy.error().message);
     note(is_delayed || !copy ? NoteLevel::warning : NoteLevel::info, sentence);
     if (!is_delayed) return;
     shared_.control.set_notice(Topic::lag, kLagHasEnded + ("; " + sentence));
+    if (is_group) return;
     if (const Result<std::string> later = copy ? save_at_log_end(shared_) : copy; !later) {
         note(NoteLevel::warning, "the delayed commits are not kept",
              {{"reason", later.error().message}});
@@ -225,8 +234,7 @@ void ApplyLoop::try_install() {
         return;
     }
     // Long work may read the pack beside the applier's commit. Any other install needs it closed.
-    // Only a new unpacker knows of the doubts of a delayed replica in its open files, too.
-    if (!applier_ || sink_->replaces() || shared_.settings.apply_delay != 0s) unpacker_.reset();
+    if (!applier_ || sink_->replaces()) unpacker_.reset();
     if (unpacker_) unpacker_->forget_history();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);

@@ -14,7 +14,7 @@ def kept():
 def refuse_later_database(lab):
     create(A, 1), lab.must('init', A), start(lab, 'b'), create(B, 7), eventually(lambda: FOREIGN in lab.problems(B))
     lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: FOREIGN in str(lab.must('status', A)['replicas']))
-    assert values(B) == [7]
+    assert not os.path.exists(B + '-shm') and values(B) == [7]
 
 
 @case
@@ -49,7 +49,7 @@ def a_database_that_comes_during_the_first_sync_stays(lab):
 @case
 def a_file_without_data_of_its_own_stops_no_first_sync(lab):
     create(A, 1), set_up(lab), lab.stop('b')
-    for node, make in zip('cde', (lambda path: pathlib.Path(path).touch(), lambda path: run(path, 'PRAGMA journal_mode=WAL'),
+    for node, make in zip('cdef', (lambda path: run(path, 'VACUUM'), lambda path: pathlib.Path(path).touch(), lambda path: run(path, 'PRAGMA journal_mode=WAL'),
                                   lambda path: shutil.copy(B, path))):
         start(lab, node), make(node + '/x.db'), lab.add(A, node)
         eventually(lambda: lab.must('status', node + '/x.db')['data'] == 'whole'), shows(node + '/x.db', 1)
@@ -79,10 +79,17 @@ def a_touched_delayed_replica_keeps_its_state_and_says_that_its_lag_has_ended(la
 
 
 @case
-def a_delayed_replica_of_a_group_keeps_the_databases_that_a_sync_changes(lab):
+def a_delayed_replica_of_a_group_keeps_its_databases_before_a_sync(lab):
     create(A, 1), create('a/y.db', 7), lab.must('init', 'a'), lab.start('b', '--apply-delay', '1h'), lab.add('a', 'b'), lab.start('a'), shows(B, 1)
     insert(lab.waiting(A), 2), os.utime('b/.group'), shows(B, 1, 2)
-    assert lab.saved('b') == [[1]] and 'diverged list' in lab.must('status', 'b')['notice']
+    assert removed('b') == [[1], [7]] and 'is kept' in lab.must('status', 'b')['notice'] and not lab.saved('b')
+
+
+@case
+def a_delayed_replica_of_a_group_syncs_without_room_for_copies(lab):
+    lab.small_disk('b'), create(A, 1), lab.must('init', 'a'), lab.start('b', '--apply-delay', '1h'), lab.add('a', 'b'), lab.start('a'), shows(B, 1)
+    insert(lab.waiting(A), 2), os.utime('b/.group'), shows(B, 1, 2)
+    assert 'too little room' in lab.must('status', 'b')['notice']
 
 
 def configure_replica():
