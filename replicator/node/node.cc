@@ -158,7 +158,9 @@ void Node::check_witness_is_empty() {
     std::string found = is_missing_or_empty(layout_.db) ? "" : layout_.db;
     if (layout_.is_group()) {
         const auto names = list_files(layout_, "", options_.patterns);
-        if (names && !names->empty()) found = layout_.path_of(names->front());
+        for (const std::string& name : names ? *names : std::vector<std::string>()) {
+            if (!is_missing_or_empty(layout_.path_of(name))) found = layout_.path_of(name);
+        }
     }
     constexpr const char* kRemedy =
         " exists, and a witness replicates nothing; let its programs use the primary, and move "

@@ -326,7 +326,8 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                            "see the status there, and docs/errors.md");
         } else if (is_of_other_cluster(status, said)) {
             findings.fails("replicas", endpoint + " belongs to another cluster",
-                           "tanist members remove " + layout.argument() + " " + endpoint);
+                           "take it out of `replicas`, or: tanist members remove " +
+                               layout.argument() + " " + endpoint);
         } else if (said.role == "primary" && said.epoch.value > number(status, "epoch")) {
             findings.fails("replicas",
                            endpoint + " is the primary of a later epoch, so this node has old data",
