@@ -118,6 +118,7 @@ constexpr auto kSettingOptions = std::to_array<SettingOption>({
 
 struct Arguments {
     std::string db;
+    std::string given_db;  // of a configured group, with its links
     std::string config;
     std::vector<TomlEntry> config_entries;
     std::optional<Patterns> patterns;  // of a group in --config
@@ -173,7 +174,7 @@ Status read_config(Arguments& arguments) {
     const std::string& path = arguments.config;
     if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
     arguments.config_entries = TANIST_TRY(read_named_toml(path));
-    arguments.patterns = TANIST_TRY(take_group(path, arguments.config_entries));
+    arguments.patterns = TANIST_TRY(take_group(path, arguments.config_entries, arguments.given_db));
     return ok_status();
 }
 
@@ -408,12 +409,13 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<File> place) {
-    NodeOptions options{.db_path = layout.db,
-                        .given_path = arguments.engine ? "" : arguments.db,
-                        .settings = settings,
-                        .patterns = arguments.patterns.value_or(Patterns()),
-                        .replace = arguments.replace,
-                        .stands_in = arguments.engine};
+    NodeOptions options{
+        .db_path = layout.db,
+        .given_path = arguments.given_db.empty() ? arguments.db : arguments.given_db,
+        .settings = settings,
+        .patterns = arguments.patterns.value_or(Patterns()),
+        .replace = arguments.replace,
+        .stands_in = arguments.engine};
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());

@@ -82,7 +82,8 @@ Status refuse_part_of_group(const Layout& layout);
 
 // If the entries of `tanistd --config` describe a group, turns them into one [[database]] table
 // with the group's directory and settings. Returns the patterns, if the file names any.
-Result<std::optional<Patterns>> take_group(const std::string& path,
-                                           std::vector<TomlEntry>& entries);
+// `given_root` gets that directory as the file writes it, with its links.
+Result<std::optional<Patterns>> take_group(const std::string& path, std::vector<TomlEntry>& entries,
+                                           std::string& given_root);
 
 }  // namespace tanist

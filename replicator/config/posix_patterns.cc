@@ -327,8 +327,8 @@ Status refuse_part_of_group(const Layout& layout) {
                    outer->group.root());
 }
 
-Result<std::optional<Patterns>> take_group(const std::string& path,
-                                           std::vector<TomlEntry>& entries) {
+Result<std::optional<Patterns>> take_group(const std::string& path, std::vector<TomlEntry>& entries,
+                                           std::string& given_root) {
     std::optional<Patterns> patterns;
     const auto is_of_group = [](const TomlEntry& e) {
         return e.table == "group" || e.table == "directory";
@@ -375,9 +375,8 @@ Result<std::optional<Patterns>> take_group(const std::string& path,
         }
         all.push_back(source.directory.substr(root.directory.size()) + source.pattern);
     }
-    // The daemon reports a link in this path that leads elsewhere later.
-    if (!root.given.ends_with('/')) root.given += '/';
-    entries.push_back({"database", 0, "path", root.given, 0});
+    entries.push_back({"database", 0, "path", root.directory, 0});
+    given_root = root.given;
     Result<Patterns> made = Patterns::of(std::move(all));
     if (!made) return std::move(made).error().in(path);
     if (!sources.empty()) patterns = std::move(*made);

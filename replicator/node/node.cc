@@ -138,15 +138,19 @@ void Node::check_log_key() {
 // A deploy may turn a link in the path to another release. Applications then open another file.
 void Node::check_given_path() {
     const std::string& given = options_.given_path;
-    if (given.empty() || given == layout_.named()) return;
+    if (options_.stands_in || given.empty() || given == layout_.named()) return;
     const std::string now = real_path(given);
-    // If the path leads nowhere, as from a deleted working directory, no program can write there.
-    const bool leads_somewhere = now.starts_with('/') && path_exists(directory_of(now));
+    const bool leads_here = now == layout_.named() || now == layout_.db;
+    // The database's owner may never be able to follow the path. If the path leads nowhere, as from
+    // a deleted working directory, no program can write there.
+    path_has_led_here_ |= leads_here;
+    const bool leads_elsewhere =
+        !leads_here && path_has_led_here_ && now.starts_with('/') && stat_path(directory_of(now));
     const std::string sentence =
-        !leads_somewhere || now == layout_.named() || now == layout_.db
-            ? ""
-            : given + " leads to " + now + " now, and this daemon replicates only " +
-                  layout_.named() + "; turn the link back, or see \"releases\" in docs/files.md";
+        leads_elsewhere
+            ? given + " leads to " + now + " now, and this daemon replicates only " +
+                  layout_.named() + "; turn the link back, or see \"releases\" in docs/files.md"
+            : "";
     if (!sentence.empty() && control_.problem(Topic::path).empty())
         note(NoteLevel::error, "the path leads elsewhere", {{"reason", sentence}});
     control_.set_problem(Topic::path, sentence);
@@ -192,6 +196,7 @@ Status Node::start_threads() {
     role_.run_missed_hooks();
     keep_replica_rule();
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
+    check_given_path();
     if (!options_.stands_in) note_service_settings();
     open_admin_socket();
     thread_ = std::thread([this] { run(); });

@@ -104,6 +104,7 @@ class Node final : RoleHost {
     LineWatch line_;
     Control control_;
     std::vector<std::string> endpoints_;
+    bool path_has_led_here_ = false;  // NodeOptions::given_path
     PeerAuth peer_auth_{layout_, options_.settings};
     JoinHandler join_handler_{peer_auth_};
     std::vector<std::string> invitations_;
