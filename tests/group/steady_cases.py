@@ -92,15 +92,20 @@ def a_checkpoint_that_follows_overlapping_commits_is_not_skipped(lab):
     assert one.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone() == (0, 0, 0)
 
 
+def has_read(reader):
+    """Stock SQLite may give one error: see findings/read-only-select-fails-as-a-write.sh."""
+    code = failure(reader, 'SELECT count(*) FROM t')
+    assert code in (None, sqlite3.SQLITE_READONLY_RECOVERY), code
+    return code is None
+
+
 def overlap_reads(lab, parameters=''):
     """Each read begins before the last one ends."""
     writers = Programs(lab, A, 1, PIPELINED, rows=200)
     eventually(lambda: wal_mebibytes(B))
     readers = [sqlite3.connect(f'file:{B}?vfs={stock_vfs()}{parameters}', uri=True, timeout=PATIENCE) for _ in range(2)]
     def take_turns():
-        # findings/read-only-select-fails-as-a-write.sh
-        readers[0].execute('BEGIN'), eventually(lambda: not failure(readers[0], 'SELECT count(*) FROM t'))
-        readers[1].commit(), readers.reverse()
+        readers[0].execute('BEGIN'), eventually(lambda: has_read(readers[0])), readers[1].commit(), readers.reverse()
     take_turns(), restarts(B, writers, 3, take_turns)
     writers.kill(), [one.close() for one in readers], become_equal('a', 'b')
 
