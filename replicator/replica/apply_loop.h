@@ -54,6 +54,7 @@ class ApplyLoop {
     Nanos patience_for_readers() const;
     bool waits_for_readers();
     void ask_more();
+    Result<std::string> copy_former_state(bool is_delayed);
     void save_former_state();
     bool stop_sync_if_held();
     void try_install();

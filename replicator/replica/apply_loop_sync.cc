@@ -168,34 +168,38 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.to_net.put(receiver_event::SyncFailed{sync_number_, error.message});
 }
 
-// The cause of a sync may be an accident with the primary's file, and this may be the last good
-// state. Commits may wait for this replica, so the sync goes on without a copy.
-void ApplyLoop::save_former_state() {
-    const bool is_delayed = applier_ && shared_.settings.apply_delay != 0s;
-    const bool is_group = shared_.layout.is_group();
-    if (shared_.installing.load() ||
-        (!is_delayed && (is_group || shared_.settings.keep_removed == 0s)))
-        return;
+// Returns the copy's path. "": no state is worth a copy.
+Result<std::string> ApplyLoop::copy_former_state(bool is_delayed) {
     // Another program may have made the file, so that no applier has it.
     std::unique_ptr<SqliteHandle> other;
     if (!applier_) {
-        if (intent_.fsync_failed() || is_missing_or_empty(shared_.layout.db)) return;
-        auto opened = SqliteHandle::open(shared_.api, shared_.layout.db, {});
-        if (!opened) return;
-        other = std::move(*opened);
+        if (is_missing_or_empty(shared_.layout.db)) return std::string();
+        if (intent_.fsync_failed()) return Error{Errc::io, "the disk may have lost pages of it"};
+        other = TANIST_TRY(SqliteHandle::open(shared_.api, shared_.layout.db, {}));
     }
-    Result<PageReader> pages = PageReader::open(applier_ ? applier_->handle() : *other);
-    if (!pages) return;  // the sync repairs that
+    PageReader pages = TANIST_TRY(PageReader::open(applier_ ? applier_->handle() : *other));
     const SyncProgress sync = sink_->progress();
-    const uint64_t bytes = bytes_of(*pages);
+    const uint64_t bytes = bytes_of(pages);
     const uint64_t changed = sink_->differing_bytes() + bytes - std::min(bytes, sync.bytes_total);
-    const bool is_worth =
-        is_delayed || (changed != 0 && bytes <= std::max(kAlwaysSavedBytes, 4 * changed));
-    if (!is_worth || std::exchange(saved_at_, applied()) == applied()) return;
-    const Status room = check_room_for_copy(shared_.layout, bytes, sync.bytes_total);
-    const Result<std::string> copy = !room      ? room.error()
-                                     : is_group ? save_group(shared_.api, shared_.layout)
-                                                : save_database(*pages, shared_.layout);
+    if (!is_delayed && (changed == 0 || bytes > std::max(kAlwaysSavedBytes, 4 * changed)))
+        return std::string();
+    TANIST_TRY(check_room_for_copy(shared_.layout, bytes, sync.bytes_total));
+    return shared_.layout.is_group() ? save_group(shared_.api, shared_.layout)
+                                     : save_database(pages, shared_.layout);
+}
+
+// The cause of a sync may be an accident with the primary's file, and this may be the last good
+// state. Commits may wait for this replica, so the sync goes on without a copy.
+void ApplyLoop::save_former_state() {
+    const bool has_database = applier_ || intent_.fsync_failed();
+    const bool is_delayed = has_database && shared_.settings.apply_delay != 0s;
+    const bool is_group = shared_.layout.is_group();
+    if (shared_.installing.load() || saved_at_ == applied() ||
+        (!is_delayed && (is_group || shared_.settings.keep_removed == 0s)))
+        return;
+    const Result<std::string> copy = copy_former_state(is_delayed);
+    if (copy && copy->empty()) return;
+    saved_at_ = applied();
     const std::string sentence =
         "the state before the sync " +
         (copy ? "is kept for a while as " + *copy : "is not kept: " + copy.error().message);

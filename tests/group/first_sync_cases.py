@@ -92,6 +92,12 @@ def a_delayed_replica_of_a_group_syncs_without_room_for_copies(lab):
     assert 'too little room' in lab.must('status', 'b')['notice']
 
 
+@case
+def a_replica_says_that_it_keeps_no_copy_of_a_file_that_it_cannot_read(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), pathlib.Path(B).write_bytes(b'x' * 8192), start(lab, 'b'), shows(B, 1)
+    assert 'the state before the sync is not kept' in open('b.log').read()
+
+
 def configure_replica():
     os.makedirs('b/eu', exist_ok=True), pathlib.Path('b.toml').write_text('[group]\npath = "b"\n[[directory]]\npath = "b/eu"\n')
     return '--config', 'b.toml'
