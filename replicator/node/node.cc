@@ -197,7 +197,7 @@ Status Node::start_threads() {
     keep_replica_rule();
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
     check_given_path();
-    if (!options_.stands_in) note_service_settings();
+    note_service_settings();
     open_admin_socket();
     thread_ = std::thread([this] { run(); });
     return ok_status();
@@ -205,8 +205,11 @@ Status Node::start_threads() {
 
 // The note only completes an advice, so a failure stops nothing.
 void Node::note_service_settings() {
+    if (options_.stands_in || !owes_service_note_) return;
     const ServiceWords last = read_service_words(layout_);
-    if (!keep_service_settings(layout_, options_.settings)) return;
+    const Status kept = keep_service_settings(layout_, options_.settings);
+    owes_service_note_ = !kept;
+    show_step(Topic::service, "the advice for a start will lack this daemon's settings: ", kept);
     if (last == ServiceWords() || last == read_service_words(layout_)) return;
     note(NoteLevel::warning, "this service has other settings than the last one",
          {{"last", last.environment + last.options}});
@@ -231,6 +234,7 @@ void Node::repeat_failed_steps() {
     if (role_.engine() && role_.file().role == Role::primary && !role_.file().mark_pending)
         keep_primary_endpoint(layout_, own_endpoint());
     keep_replica_rule();
+    note_service_settings();
     open_admin_socket();
 }
 

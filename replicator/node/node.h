@@ -127,8 +127,9 @@ class Node final : RoleHost {
                              commands_.wake_network();
                          }};
     Handover handover_{site_, role_, change_, elections_};
-    bool owes_rule_ = true;  // of the node thread
-    RateLimit repeats_{2s};  // of the node thread
+    bool owes_rule_ = true;          // of the node thread
+    bool owes_service_note_ = true;  // the same
+    RateLimit repeats_{2s};          // of the node thread
     std::atomic<bool> stopping_{false};
     std::thread thread_;  // the node thread
 };

@@ -274,6 +274,7 @@ enum class Topic : uint32_t {
     read_only = 32,       // the named processes have closed their databases
     uncompared = 34,      // the comparison of the named files goes on, or the daemon gives it up
     hook = 36,            // a later hook succeeds
+    service = 38,         // Layout::service() is written
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

@@ -198,3 +198,13 @@ def backup_and_doctor_know_that_a_start_has_found_lost_commits(lab):
 def a_backup_warns_if_the_wal_was_removed_under_a_program(lab):
     create(A, 1), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), os.remove(A + '-wal'), os.remove(A + '-shm')
     assert 'may lack commits' in lab.must('backup', A, 'copy')['warning']
+
+
+@case
+def a_failed_note_of_the_settings_is_a_notice_until_it_is_written(lab):
+    os.symlink('0 open:*/service.new-*', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        start(lab, 'b', '--apply-delay', '1h')
+    eventually(lambda: 'will lack' in lab.must('status', B)['notice']), os.remove('fails')
+    eventually(lambda: not lab.must('status', B)['notice']), lab.stop('b')
+    assert 'TANIST_APPLY_DELAY=1h' in lab.problems(B)
