@@ -180,6 +180,15 @@ def is_read_only(path):
             failure(db, 'DELETE FROM t') == sqlite3.SQLITE_READONLY
 
 
+def locks_on(path, process='self'):
+    """POSIX: SQLite's. OFDLCK: the engine's. /proc/locks would skip lines while other locks change."""
+    lines = []
+    for info in glob.glob(f'/proc/{process}/fdinfo/*'):
+        with contextlib.suppress(FileNotFoundError):  # it was closed meanwhile
+            lines += pathlib.Path(info).read_text().splitlines()
+    return [line.split()[2] for line in lines if line.startswith('lock:') and f':{os.stat(path).st_ino} ' in line]
+
+
 def role_of(node):
     return ['--witness'] * (node in ('u', 'v', 'w'))
 

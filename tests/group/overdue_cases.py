@@ -131,7 +131,7 @@ def is_connected(lab, path):
 
 
 def has_posix_lock(lab, path):
-    return any({'POSIX', str(lab.nodes['a'].pid)} <= set(line.split()) and f':{os.stat(path).st_ino} ' in line for line in open('/proc/locks'))
+    return 'POSIX' in locks_on(path, lab.nodes['a'].pid)
 
 
 @case

@@ -33,11 +33,6 @@ def commit(value, uri=IN_THREAD):
     insert(db := connect(uri), value), db.close()
 
 
-def locks_on(path):
-    """POSIX: SQLite's. OFDLCK: the engine's."""
-    return [line.split()[1] for line in open('/proc/locks') if f':{os.stat(path).st_ino} ' in line]
-
-
 def is_child():
     """Forks. A child that hangs ends by itself."""
     return os.fork() == 0 and not signal.alarm(PATIENCE)
