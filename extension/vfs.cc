@@ -320,6 +320,12 @@ std::string why_literal(const std::string& name) {
            "` once and open \"" + path + "\", which needs no parameters";
 }
 
+std::unique_ptr<DatabaseFile> refused_database(const char* name, std::string why) {
+    auto database = std::make_unique<DatabaseFile>(name);
+    database->refusal = std::move(why);
+    return database;
+}
+
 // Null: not replicated. If `refusal` is set, the database cannot be replicated.
 //
 // A VFS above this one may open files by names that it made itself. SQLite's functions for URI
@@ -327,19 +333,10 @@ std::string why_literal(const std::string& name) {
 // same rule.)
 std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
     if ((flags & SQLITE_OPEN_MAIN_DB) == 0 || name == nullptr) return nullptr;
-    if (std::string why = why_literal(name); !why.empty()) {
-        auto literal = std::make_unique<DatabaseFile>(name);
-        literal->refusal = std::move(why);
-        return literal;
-    }
+    if (std::string why = why_literal(name); !why.empty())
+        return refused_database(name, std::move(why));
     const char* uri = (flags & SQLITE_OPEN_URI) != 0 ? name : nullptr;
     auto found = find_database(name, uri_of(uri));
-    const bool is_set_up = !found.ok() || (*found && (*found)->node_role != Role::unknown);
-    if (!is_set_up && (flags & SQLITE_OPEN_READWRITE) != 0 && is_served_by_another_name(name)) {
-        found = refused(std::string(name) +
-                        " is replicated under another name, and commits by this one would be "
-                        "lost; open that name, or mount the whole directory");
-    }
     if (found.ok() && *found == nullptr) return nullptr;
     std::string refusal;
     if (!found.ok()) {
@@ -375,6 +372,39 @@ std::string why_refused(const std::string& path, sqlite3_file* real) {
     return rc == SQLITE_OK && !plain ? not_a_database(path) : "";
 }
 
+// For a database that is open for writing, and not set up under this name.
+std::string why_other_name(const std::string& path) {
+    if (!is_served_by_another_name(path)) return "";
+    return path +
+           " is replicated under another name, and commits by this one would be lost; open that "
+           "name, or mount the whole directory";
+}
+
+int open_unreplicated(const char* name, sqlite3_file* file, int flags, int* out_flags) noexcept {
+    const auto has = [](int all, int wanted) { return (all & wanted) == wanted; };
+    int opened_flags = flags;
+    int rc = root_vfs()->xOpen(root_vfs(), name, file, flags, &opened_flags);
+    if (rc != SQLITE_OK) return rc;
+    if (out_flags != nullptr) *out_flags = opened_flags;
+    if (has(flags, SQLITE_OPEN_SUPER_JOURNAL | SQLITE_OPEN_CREATE)) watch_super_journal(file);
+    if (name == nullptr || !has(flags, SQLITE_OPEN_MAIN_DB) ||
+        !has(opened_flags, SQLITE_OPEN_READWRITE))
+        return SQLITE_OK;
+    std::unique_ptr<DatabaseFile> refused;
+    rc = guarded(SQLITE_CANTOPEN, [&] {
+        if (std::string why = why_other_name(name); !why.empty())
+            refused = refused_database(name, std::move(why));
+        return SQLITE_OK;
+    });
+    if (rc == SQLITE_OK && refused == nullptr) {
+        mend_copy_of_replica(file);
+        return SQLITE_OK;
+    }
+    file->pMethods->xClose(file);
+    file->pMethods = nullptr;
+    return rc != SQLITE_OK ? rc : open_refused(file, std::move(refused));
+}
+
 int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
              int* out_flags) noexcept {
     file->pMethods = nullptr;
@@ -406,15 +436,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         flags = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
         db.reset();
     }
-    if (db == nullptr) {
-        rc = root_vfs()->xOpen(root_vfs(), name, file, flags, out_flags);
-        const int wanted = SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READWRITE;
-        if (rc == SQLITE_OK && (flags & wanted) == wanted) mend_copy_of_replica(file);
-        const int new_super_journal = SQLITE_OPEN_SUPER_JOURNAL | SQLITE_OPEN_CREATE;
-        if (rc == SQLITE_OK && (flags & new_super_journal) == new_super_journal)
-            watch_super_journal(file);
-        return rc;
-    }
+    if (db == nullptr) return open_unreplicated(name, file, flags, out_flags);
     int opened_flags = flags;
     real_of(file)->pMethods = nullptr;
     rc = guarded(SQLITE_CANTOPEN, [&] {
@@ -431,6 +453,9 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
     }
     rc = guarded(SQLITE_CANTOPEN, [&] {
         db->refusal = why_refused(db->opened_as, real_of(file));
+        const bool sets_up =
+            db->node_role == Role::unknown && (opened_flags & SQLITE_OPEN_READWRITE) != 0;
+        if (sets_up && db->refusal.empty()) db->refusal = why_other_name(db->opened_as);
         if (auto found = stat_path(db->opened_as); found.ok()) db->id = found->id();
         return SQLITE_OK;
     });

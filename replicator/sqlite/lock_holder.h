@@ -2,9 +2,14 @@
 // blocks another process.
 #pragma once
 
+#include <functional>
 #include <string>
 
 namespace tanist {
+
+// The first descriptor of `path` in this process that `accepts` returns true for, or -1. It is only
+// borrowed, so `accepts` may ask about locks, but must change nothing.
+int find_descriptor(const std::string& path, const std::function<bool(int)>& accepts);
 
 class LockHolder {
   public:

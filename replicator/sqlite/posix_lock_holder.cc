@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <cstdlib>
+#include <memory>
 
 #include "replicator/sqlite/lock_holder.h"
 #include "replicator/sqlite/sqlite_handle.h"
@@ -27,20 +28,25 @@ int find_holder(int fd, int command, int slot) {
 
 }  // namespace
 
-LockHolder::LockHolder(const std::string& db) {
+int find_descriptor(const std::string& path, const std::function<bool(int)>& accepts) {
     struct stat wanted {};
-    DIR* descriptors = ::opendir("/proc/self/fd");
-    if (descriptors == nullptr) return;
-    const bool exists = ::stat((db + "-shm").c_str(), &wanted) == 0;
-    while (const dirent* entry = exists && fd_ < 0 ? ::readdir(descriptors) : nullptr) {
-        // By name, because the other descriptors belong to threads that may close them.
-        struct stat found {};
-        if (::fstatat(::dirfd(descriptors), entry->d_name, &found, 0) != 0) continue;
-        if (found.st_dev == wanted.st_dev && found.st_ino == wanted.st_ino)
-            fd_ = std::atoi(entry->d_name);
+    if (::stat(path.c_str(), &wanted) != 0) return -1;
+    const std::unique_ptr<DIR, int (*)(DIR*)> all(::opendir("/proc/self/fd"), ::closedir);
+    while (const dirent* entry = all ? ::readdir(all.get()) : nullptr) {
+        // By name, because the descriptors belong to threads that may close them.
+        const auto is_of_file = [&] {
+            struct stat found {};
+            return ::fstatat(::dirfd(all.get()), entry->d_name, &found, 0) == 0 &&
+                   found.st_dev == wanted.st_dev && found.st_ino == wanted.st_ino;
+        };
+        const int fd = std::atoi(entry->d_name);
+        if (is_of_file() && accepts(fd) && is_of_file()) return fd;
     }
-    ::closedir(descriptors);
+    return -1;
 }
+
+LockHolder::LockHolder(const std::string& db)
+    : fd_(find_descriptor(db + "-shm", [](int) { return true; })) {}
 
 int LockHolder::holder(int slot) const { return find_holder(fd_, F_GETLK, slot); }
 

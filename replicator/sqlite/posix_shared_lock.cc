@@ -15,6 +15,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/lock_holder.h"
 #include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
@@ -55,7 +56,7 @@ struct Names {
 // All zeros if there is no such file.
 Names names_of(const std::string& path) {
     Names names;
-    ::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK | STATX_INO, &names.file);
+    ::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK, &names.file);
     return names;
 }
 
@@ -213,22 +214,14 @@ void SharedLock::show_engine() {
     ::fcntl(fd_, F_OFD_SETLK, &lock);
 }
 
-// A line of /proc/locks ends in "major:minor:inode first last". The kernel joins the engine's two
-// bytes into one range. It lists locks of open file descriptions in every pid namespace.
+// /proc/locks cannot tell: while other processes release locks, its reader misses lines.
 bool is_served_by_another_name(const std::string& path) {
-    const Names names = names_of(path);
-    if (!names.may_be_many()) return false;
-    const std::string inode = ":" + std::to_string(names.file.stx_ino) + " ";
-    const std::string last = " " + std::to_string(kEngineByte);
-    const auto locks = read_lines("/proc/locks");
-    if (!locks || std::ranges::none_of(*locks, [&](const std::string& line) {
-            return line.ends_with(last) && line.find(inode) != std::string::npos;
-        }))
-        return false;
-    // Overlayfs and btrfs name another device in the list, so only the file itself can tell.
-    const Result<SharedLock> file = SharedLock::open(path);
-    struct flock engine = lock_of(F_WRLCK, kEngineByte, 1);
-    return !file || ::fcntl(file->fd(), F_OFD_GETLK, &engine) != 0 || engine.l_type != F_UNLCK;
+    const auto shows_engine = [](int fd) {
+        struct flock lock = lock_of(F_WRLCK, kEngineByte, 1);
+        return ::fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK &&
+               lock.l_start + lock.l_len == kEngineByte + 1;  // so no lock of the whole file
+    };
+    return names_of(path).may_be_many() && find_descriptor(path, shows_engine) >= 0;
 }
 
 // The kernel grants a read lease only if no process has the file open for writing. A process that

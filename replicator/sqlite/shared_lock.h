@@ -26,7 +26,7 @@ namespace tanist {
 bool is_open_for_writing(int read_only_fd);
 
 // True if the file at `path` is a mount point or has hard links, and an engine serves it. That
-// engine may use another name, and so another WAL. Opens the file only if that is likely.
+// engine may use another name, and so another WAL. Requires: this process has the file open.
 bool is_served_by_another_name(const std::string& path);
 
 class SharedLock {

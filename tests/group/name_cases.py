@@ -108,3 +108,36 @@ def a_pattern_matches_no_subdirectory(lab):
     os.mkdir('a/later'), create('a/x.db', 2), shows('b/x.db', 2), lab.must('backup', 'a', 'copy')
     eventually(lambda: lab.databases('a')['pending'] == 0), lab.must('switchover', 'a'), become_equal('b', 'a')
     assert not lab.problems('a') + lab.problems('b') and os.path.isdir('a/later')
+
+
+def serve_with_second_name(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), lab.serve('a', '--db', 'a/x.db'), os.link('a/x.db', 'link.db')
+    eventually(lambda: why_not_opened(lab, 'link.db') if 'OFDLCK' in locks_on('link.db', lab.nodes['a'].pid) else None)
+
+
+@case
+def a_second_name_is_refused_while_other_programs_change_their_locks(lab):
+    serve_with_second_name(lab)
+    for core in os.sched_getaffinity(0):  # the kernel lists the locks core by core
+        lab.spawn([sys.executable, '-c', f"""if 1:
+            import fcntl, os, time
+            os.sched_setaffinity(0, [{core}]), (file := open('other{core}', 'w'))
+            while True:
+                [fcntl.lockf(file, fcntl.LOCK_EX, 1, 2 * byte) for byte in range(150)]
+                time.sleep(0.001), fcntl.lockf(file, fcntl.LOCK_UN)"""], 'other.log')
+    assert all('under another name' in str(why_not_opened(lab, 'link.db')) for _ in range(500))
+
+
+@case
+def a_uri_sets_up_no_second_name(lab):
+    serve_with_second_name(lab)
+    assert 'under another name' in why_not_opened(lab, 'file:link.db?replicas=' + lab.endpoint('b'))
+    assert not os.path.exists('link.db-tanist')
+
+
+@case
+def a_lock_of_the_whole_file_is_not_taken_for_an_engine(lab):
+    create('x.db'), os.link('x.db', 'link.db')
+    holder = lab.spawn([sys.executable, '-c', "import fcntl, signal; fcntl.lockf(f := open('x.db'), fcntl.LOCK_SH), print(flush=True), signal.pause()"],
+                       'holder.log', stdout=subprocess.PIPE)
+    assert holder.stdout.readline() and why_not_opened(lab, 'link.db') is None
