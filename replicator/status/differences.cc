@@ -4,6 +4,7 @@
 
 #include "replicator/base/text/printable.h"
 #include "replicator/config/patterns.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 
@@ -35,7 +36,7 @@ Json read_verifier_file(const std::string& path) {
 }
 
 // The content of Layout::verified().
-Json json_of_result(const ComparisonResult& result) {
+Json json_of_result(const ComparisonResult& result, const MemberList& members) {
     Json replicas = Json::array();
     uint64_t total = 0;
     for (const ComparisonResult::Replica& one : result.replicas) {
@@ -44,11 +45,33 @@ Json json_of_result(const ComparisonResult& result) {
                             {"compared", one.compared},
                             {"differing_pages", one.differing_pages}});
         if (one.untold) replicas.back()["untold"] = true;
+        for (const Member& member : members.nodes) {
+            if (one.differing_pages != 0 && member.endpoint == one.endpoint &&
+                !member.key.is_zero())
+                replicas.back()["key"] = to_string(member.key);
+        }
     }
     return {{"unix_ns", result.unix_ns},
             {"position", to_string(result.at)},
             {"replicas", replicas},
             {"differing_pages", total}};
+}
+
+MemberList members_or_none(const Layout& layout) {
+    Result<MemberList> list = read_member_list(layout);
+    return list ? std::move(*list) : MemberList{};
+}
+
+// A difference belongs to a node, and that node may have got another address since.
+void follow_addresses(const Layout& layout, Json& replicas) {
+    for (Json& replica : replicas) {
+        if (text(replica, "key").empty()) continue;
+        for (const Member& member : members_or_none(layout).nodes) {
+            if (to_string(member.key) == text(replica, "key"))
+                replica["endpoint"] = member.endpoint;
+        }
+        replica.erase("key");
+    }
 }
 
 }  // namespace
@@ -71,7 +94,8 @@ Status keep_verified(const Layout& layout, Control& control, ComparisonResult re
     const Result<FileStat> former = stat_path(layout.verified());
     result.file_ns = former ? former->modified_ns : 0;
     control.set_unkept_result(result);
-    TANIST_TRY(replace_file(layout.verified(), view_of(json_line(json_of_result(result)) + "\n")));
+    const Json json = json_of_result(result, members_or_none(layout));
+    TANIST_TRY(replace_file(layout.verified(), view_of(json_line(json) + "\n")));
     control.set_unkept_result({});
     return ok_status();
 }
@@ -86,24 +110,26 @@ std::optional<ComparisonResult> unkept_result(const Layout& layout, const Contro
 
 Json verified_json(const Layout& layout, const Control& control) {
     const std::optional<ComparisonResult> unkept = unkept_result(layout, control);
-    Json json = unkept ? json_of_result(*unkept) : read_verifier_file(layout.verified());
+    Json json = unkept ? json_of_result(*unkept, {}) : read_verifier_file(layout.verified());
     if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
     const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
     json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;
     json.erase("unix_ns");
+    follow_addresses(layout, json["replicas"]);
     return json;
 }
 
 uint64_t differing_pages_of(const Json& verified, const std::string& endpoint) {
+    uint64_t pages = 0;  // the address may also be that of a removed member's entry
     for (const Json& found : at(verified, "replicas")) {
-        if (text(found, "endpoint") == endpoint) return number(found, "differing_pages");
+        if (text(found, "endpoint") == endpoint) pages += number(found, "differing_pages");
     }
-    return 0;
+    return pages;
 }
 
 bool is_untold(const Json& verified, const std::string& endpoint) {
     for (const Json& found : at(verified, "replicas")) {
-        if (text(found, "endpoint") == endpoint) return flag(found, "untold");
+        if (text(found, "endpoint") == endpoint && flag(found, "untold")) return true;
     }
     return false;
 }

@@ -87,6 +87,14 @@ def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab
     os.remove(A + '-tanist/verified'), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
 
 
+@case
+def a_difference_outlasts_a_new_address_of_its_replica(lab):
+    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1), lab.stop('b')
+    start(lab, 'b', '--listen', lab.endpoint('new')), lab.must('members', 'move', A, 'b', lab.endpoint('new'))
+    eventually(lambda: 'new.sock differs' in lab.problems(A))
+    assert 'find the damaged side' in str(lab.tanist('switchover', A, '--to', 'b'))
+
+
 def find_unkept_difference(lab):
     damage_primary(lab), os.symlink('/verified.new-*', 'fail')
     with lab.failing_disk(SYNCS_FAIL='fail'):
