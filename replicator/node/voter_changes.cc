@@ -112,6 +112,14 @@ void Elections::found_voters_when_due() {
     const bool wanted = site_.settings.failover.automatic && manual() && role_.engine() &&
                         role_.file().role == Role::primary;
     if (!wanted && manual()) publish_outcome("", ok_status());
+    // A stop may hand over, and then the node that got the setting comes back as a replica.
+    const bool is_in_vain = site_.settings.failover.automatic && manual() &&
+                            role_.role() == Role::replica && list().version != 0;
+    site_.control.set_notice(
+        Topic::no_voters,
+        is_in_vain ? "failover is not automatic, because only a primary founds the voters; see its "
+                     "status, give it that setting, or switch over to this node"
+                   : "");
     if (!wanted) return;
     seeks_voters_.store(true);
     const Status founded = found();

@@ -275,6 +275,7 @@ enum class Topic : uint32_t {
     uncompared = 34,      // the comparison of the named files goes on, or the daemon gives it up
     hook = 36,            // a later hook succeeds
     service = 38,         // Layout::service() is written
+    no_voters = 39,       // the voters are founded, or the role changes
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.
