@@ -220,10 +220,11 @@ void Node::open_admin_socket() {
 }
 
 // The log has accepted the key, so `tanist` and later starts may use it. A primary's engine writes
-// this file itself.
+// these files itself.
 void Node::keep_replica_rule() {
     if (!owes_rule_ || role_.role() != Role::replica) return;
-    const Status kept = keep_archive_rule_unless_newer(layout_, options_.settings);
+    Status kept = keep_archive_rule_unless_newer(layout_, options_.settings);
+    if (kept && !options_.stands_in) kept = keep_rule(layout_, options_.settings);
     owes_rule_ = !kept;
     show_step(Topic::rule,
               "commands and later starts will not know this daemon's settings: ", kept);
