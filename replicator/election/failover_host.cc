@@ -37,6 +37,17 @@ std::optional<AckRule> unprotected_rule(const failover::Config& config, uint32_t
     return std::nullopt;
 }
 
+// The most replicas that a rule of this primary needs.
+uint32_t replicas_in_use(const Control& control, Instant now) {
+    uint32_t most = control->max_lag != 0;  // that needs one replica
+    for (const AckRule& rule : rules_in_force(control, now)) {
+        // A rule that needs more than all replicas fails without a failover, too.
+        const uint32_t needed = replicas_needed(rule, control->peers);
+        if (needed <= control->peers) most = std::max(most, needed);
+    }
+    return most;
+}
+
 }  // namespace
 
 Status FailoverHost::start() {
@@ -373,12 +384,8 @@ void FailoverHost::publish(Instant now) {
         if (control_.peer_at(voter.endpoint, kNoWait).value_or(PeerReport{}).held)
             held.push_back(voter.key);
     }
-    uint32_t in_use = leads && control_->max_lag != 0;  // that needs one replica
-    for (const AckRule& rule : leads ? rules_in_force(control_, now) : std::vector<AckRule>()) {
-        // A rule that needs more than all replicas fails without a failover, too.
-        const uint32_t needed = replicas_needed(rule, control_->peers);
-        if (needed <= control_->peers) in_use = std::max(in_use, needed);
-    }
+    const uint32_t in_use = leads ? replicas_in_use(control_, now)
+                                  : replicas_after_election(start_.list.config, start_.settings);
     const AckRule& own = start_.settings.commit.rule;
     const std::optional<AckRule> unprotected =
         own.level >= AckLevel::durable && start_.list.config.lag_max_on_failover > 0

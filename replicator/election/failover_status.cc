@@ -77,8 +77,10 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
             missing += (missing.empty() ? "" : ", ") + address.name + " at " + address.endpoint;
         } else if (!member.witness) {
             ++data;
-            electable = electable ||
-                        (!member.nofailover && std::ranges::count(facts.held, member.node) == 0);
+            const bool declines =
+                member.nofailover || (member.node == facts.self && facts.nofailover);
+            electable =
+                electable || (!declines && std::ranges::count(facts.held, member.node) == 0);
         }
     }
     const size_t needed = std::max(data_needed(facts), facts.replicas_in_use + 1);
@@ -92,6 +94,10 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
     const failover::Policy& policy = facts.view.policy;
     if (policy.id != failover::PolicyId{} && policy.k < config.sync_k)
         return "commits are degraded";
+    if (electable && data >= data_needed(facts) && facts.view.token->leader() != facts.self) {
+        return "by this node's own ack or max_lag, too few replicas would be left to confirm its "
+               "commits; add one, or relax that setting";
+    }
     return "too few replicas would be left to confirm commits; add one";
 }
 
@@ -175,7 +181,10 @@ std::string problem_of(const FailoverFacts& facts) {
     if (why.empty()) why = why_config_prevents_failover(facts.list.config);
     if (why.empty() && facts.view.policy.paused) why = "it is paused; `tanist resume` ends that";
     const bool follows = facts.view.role == failover::NodeRole::replica && facts.view.token;
-    const bool judges = follows ? why_not_eligible(facts).empty()
+    // While a data member is away, the others do not learn of this node's `nofailover`.
+    const failover::Member* me = facts.list.config.find(facts.self);
+    const bool is_counted_on = facts.nofailover && me != nullptr && me->may_lead();
+    const bool judges = follows ? is_counted_on || why_not_eligible(facts).empty()
                                 : facts.view.leader == failover::LeaderPhase::open;
     if (why.empty() && judges) why = why_irreplaceable(facts);
     if (why.empty() && facts.unprotected && facts.list.config.lag_max_on_failover > 0) {

@@ -21,7 +21,7 @@ struct FailoverFacts {
     std::vector<NodeKey> following;  // the voters that are known to be there; see FailoverHost
     std::string authority;           // this node's setting
     AuthorityReport authority_report;
-    size_t replicas_in_use = 0;               // leader: the most that a rule in force needs
+    size_t replicas_in_use = 0;               // the most that a rule of this node needs
     std::vector<NodeKey> held = {};           // leader: the voters that an operator holds
     std::optional<AckRule> unprotected = {};  // leader: an election may lose its commits
     std::string unused_setting = {};          // see setting_not_in_force()

@@ -140,6 +140,14 @@ CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own) 
     return own;
 }
 
+uint32_t replicas_after_election(const failover::Config& config, const Settings& settings) {
+    const CommitPolicy policy = commit_policy_of(config, settings.commit);
+    const bool may_fail = policy.rule.waits() && policy.on_timeout != OnTimeout::degrade;
+    const uint32_t for_max_lag = settings.max_lag.unit != LagBound::Unit::none;
+    return std::max(for_max_lag,
+                    may_fail ? replicas_needed(policy.rule, failover::k_max(config)) : 0);
+}
+
 std::string setting_not_in_force(const failover::Config& config, const Settings& settings) {
     const FailoverSettings& own = settings.failover;
     if (own.lag_commits_max && *own.lag_commits_max != config.lag_max_on_failover)

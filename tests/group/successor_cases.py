@@ -15,6 +15,19 @@ def a_replica_says_that_its_automatic_failover_is_not_in_force(lab):
 
 
 @case
+def a_successor_says_that_its_own_rule_would_stop_its_writes(lab):
+    create(A), lab.cluster('abw', *AUTOMATIC, ack='durable:1', on_timeout='degrade'), lab.leader()
+    restart(lab, 'b', ack='durable:1'), eventually(lambda: "this node's own ack" in lab.problems('b'))
+    restart(lab, 'b', on_timeout='degrade'), lab.streams('a'), eventually(lambda: not lab.problems('b'))
+
+
+@case
+def the_last_electable_replica_says_that_its_new_delay_prevents_a_failover(lab):
+    create(A), lab.cluster('abcuv', *AUTOMATIC), lab.leader(), lab.kill('c'), restart(lab, 'b', apply_delay='1h')
+    eventually(lambda: 'no automatic failover: it needs c' in lab.problems('b'))
+
+
+@case
 def the_advice_for_a_stopped_replica_keeps_its_ack(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1'):
         create(A), lab.cluster(), lab.stop('b')
