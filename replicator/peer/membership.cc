@@ -193,6 +193,12 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         if (command.name == list.node_of(self)->name) {
             return refused(command.name + " is the name of this primary; choose another --name");
         }
+        if (command.no_lead && !command.witness) {
+            return invalid(
+                "--no-lead needs a member with a key; give its tanist:// address, or set "
+                "nofailover = true on " +
+                command.node);
+        }
         return add_member(list, {.name = command.name,
                                  .endpoint = command.node,
                                  .plain = true,

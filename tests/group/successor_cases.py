@@ -15,6 +15,12 @@ def a_replica_says_that_its_automatic_failover_is_not_in_force(lab):
 
 
 @case
+def no_lead_is_refused_for_a_member_without_a_key(lab):
+    create(A), lab.must('init', 'a'), lab.start('b')
+    assert 'nofailover' in str(lab.tanist('members', 'add', 'a', lab.endpoint('b'), '--no-lead')['error'])
+
+
+@case
 def a_successor_says_that_its_own_rule_would_stop_its_writes(lab):
     create(A), lab.cluster('abw', *AUTOMATIC, ack='durable:1', on_timeout='degrade'), lab.leader()
     restart(lab, 'b', ack='durable:1'), eventually(lambda: "this node's own ack" in lab.problems('b'))
