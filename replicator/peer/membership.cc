@@ -346,9 +346,12 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
 
 // The list changes first. After a crash the remaining files keep the node from voting.
 Status forget_voters(const Layout& layout) {
-    TANIST_TRY(read_set_up_node(layout));
+    const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
+    // The voter's stop has run on_fence, and now no election will run on_promote.
+    if (node.role == Role::primary && has_voters(layout))
+        TANIST_TRY(replace_file(layout.missed_hook(), {}));
     TANIST_TRY(replace_file(layout.forgot_voters(), {}));
     TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey& self) {
         // Each member signs its own copy here. A rotation waits until all have the primary's again.

@@ -34,6 +34,16 @@ def the_last_electable_replica_says_that_its_new_delay_prevents_a_failover(lab):
 
 
 @case
+def a_primary_that_has_forgotten_its_voters_runs_on_promote_after_its_on_fence(lab):
+    hooks = [word for event in ('promote', 'fence') for word in (f'--on-{event}', f'echo {event} >> {lab.folder}/hooks')]
+    create(A), lab.cluster('abc', *AUTOMATIC, *hooks), (first := lab.leader()), eventually(lambda: os.path.exists('hooks'))
+    for node in 'abc'.replace(first, '') + first:
+        lab.stop(node), lab.must('members', 'forget-voters', node)
+    lab.options = hooks
+    [lab.start(node) for node in 'abc'], eventually(lambda: open('hooks').read().split()[-2:] == ['fence', 'promote'])
+
+
+@case
 def the_advice_for_a_stopped_replica_keeps_its_ack(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1'):
         create(A), lab.cluster(), lab.stop('b')
