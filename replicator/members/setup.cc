@@ -5,7 +5,10 @@
 
 #include "replicator/base/bytes.h"
 #include "replicator/base/instant.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
+#include "replicator/config/state/hold.h"
+#include "replicator/config/toml_text.h"
 #include "replicator/config/trust.h"
 #include "replicator/members/identity.h"
 #include "replicator/os/notes.h"
@@ -90,6 +93,21 @@ Result<NodeFile> begin_anew(const Layout& layout) {
     return NodeFile{};
 }
 
+// A new replica would sync at once, without the hold, the delay or the encryption of the old one.
+Status refuse_to_drop_orders(const Layout& layout) {
+    const Result<std::vector<TomlEntry>> settings = read_toml(layout.settings());
+    const bool has_hold = TANIST_TRY(is_held(layout));
+    const Result<Settings> remembered = read_settings_with_rule(layout);
+    const bool has_settings = !settings || !settings->empty() ||
+                              (remembered && remembered->encrypt_at_rest) ||
+                              !read_service_words(layout).environment.empty();
+    if (!has_hold && !has_settings) return ok_status();
+    return refused(layout.directory + " was copied here, and a new replica would lack its " +
+                   (has_hold ? "hold" : "settings") +
+                   "; if it was moved here: tanist init --keep " + layout.argument() +
+                   "; to begin a new replica, remove that directory");
+}
+
 }  // namespace
 
 std::string why_commits_are_hidden(const std::string& db) {
@@ -159,13 +177,14 @@ Result<NodeFile> find_node(const Layout& layout) {
     if (!node) return begin_anew(layout);
     const bool follows = node->role == Role::replica || node->role == Role::witness;
     if (!follows || node->place.empty()) return refuse_copy(layout, *node).error();
+    TANIST_TRY(refuse_to_drop_orders(layout));
     std::string aside = TANIST_TRY(set_copy_aside(layout));
     note(NoteLevel::warning, "a copied directory is not obeyed",
          {{"directory", layout.directory},
           {"now", aside},
           {"remedy",
-           "if it was moved here: stop tanistd, rename the directory back, and run tanist "
-           "init --keep " +
+           "if it was moved here: stop tanistd, replace the new directory by that one, and run "
+           "tanist init --keep " +
                layout.argument()}});
     return NodeFile{};
 }
