@@ -217,8 +217,7 @@ void ApplyLoop::save_former_state() {
 
 // A sync would show readers the primary's present state.
 bool ApplyLoop::stop_sync_if_held() {
-    const bool has_database = applier_ || intent_.fsync_failed();
-    if (!has_database || !shared_.held.load() || shared_.installing.load()) return false;
+    if (!shared_.held.load() || shared_.installing.load()) return false;
     hold_stopped_sync_ = true;
     sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
     return true;

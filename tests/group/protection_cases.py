@@ -30,3 +30,20 @@ def a_moved_replica_keeps_its_settings(lab):
     create(A, 1), set_up(lab), lab.stop('b'), pathlib.Path(B + '-tanist/tanist.toml').write_text('apply_delay = "1h"')
     assert 'would lack its settings' in move_replica(lab)
     shutil.rmtree('c/x.db-tanist'), lab.serve('b', '--db', 'c/x.db')
+
+
+def hold_before_first_sync(lab, primary, replica, state, start_replica):
+    lab.stop('b'), lab.must('members', 'remove', primary, 'b'), shutil.rmtree(state), lab.connect(A).execute('DELETE FROM t')
+    start_replica(), lab.must('hold', replica), lab.add(primary, 'b'), eventually(lambda: 'holds this replica' in lab.problems(replica))
+    assert values(B) == [1]
+    lab.must('hold', replica, '--release'), shows(B)
+
+
+@case
+def a_hold_stops_the_first_sync_over_an_existing_file(lab):
+    create(A, 1), set_up(lab), hold_before_first_sync(lab, A, B, B + '-tanist', lambda: start(lab, 'b'))
+
+
+@case
+def a_hold_stops_the_first_sync_over_the_existing_files_of_a_group(lab):
+    create(A, 1), lab.cluster(), hold_before_first_sync(lab, 'a', 'b', 'b/.group-tanist', lambda: lab.start('b'))
