@@ -179,10 +179,11 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["held_up"] = control->held_up_commits.load();
 }
 
-void add_replica(Json& json, const Control& control, uint64_t applied, Instant now, bool live) {
+void add_replica(Json& json, const Control& control, const Layout& layout, uint64_t applied,
+                 Instant now, bool live) {
     const uint64_t durable = control->durable_lsn.load();
     const uint64_t delay_ns = control->apply_delay_ns.load();
-    const bool held = control->held.load() != 0;
+    const bool held = live ? control->held.load() != 0 : path_exists(layout.hold());
     const bool late = held || delay_ns != 0;
     json["primary_end"] = control->primary_lsn.load();
     json["primary_heard_seconds_ago"] = seconds_ago(control->primary_heard_ns.load(), now);
@@ -422,7 +423,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                    {"durable", control->durable_lsn.load()},
                    {"bytes", control->log_bytes.load()}};
     if (role == Role::replica)
-        add_replica(json, control, shown.lsn.value, now, live && !begins);
+        add_replica(json, control, layout, shown.lsn.value, now, live && !begins);
     else if (role != Role::witness)
         add_primary(json, control, layout, end, now, live && !begins);
     if (role == Role::replica) {

@@ -47,3 +47,11 @@ def a_hold_stops_the_first_sync_over_an_existing_file(lab):
 @case
 def a_hold_stops_the_first_sync_over_the_existing_files_of_a_group(lab):
     create(A, 1), lab.cluster(), hold_before_first_sync(lab, 'a', 'b', 'b/.group-tanist', lambda: lab.start('b'))
+
+
+@case
+def the_status_of_a_stopped_replica_shows_the_hold_of_its_next_start(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), lab.must('hold', B)
+    assert is_held(lab, B)
+    start(lab, 'b'), lab.stop('b'), lab.must('hold', B, '--release')
+    assert not is_held(lab, B)
