@@ -1,6 +1,7 @@
 #include "replicator/archive/archiver.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "replicator/archive/lineage.h"
@@ -51,18 +52,46 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     return history.write_origin(*origin);
 }
 
-// A node that lacks encrypt_at_rest must not add plain text to an encrypted archive.
-Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
-                         const std::string& db) {
-    if (history.key() != 0) return ok_status();
-    const GroupId parent =
-        catalog.logs.empty() ? TANIST_TRY(read_restored_mark(db)).history : GroupId();
-    const Catalog before = TANIST_TRY(
-        !parent.is_zero() ? history.sibling(parent).list(HistoryFolder::Extent::recent) : catalog);
-    if (before.logs.empty() || before.tip()->key == 0) return ok_status();
-    return refused(
-        "the archive is encrypted, and this node would write plain text; set "
-        "encrypt_at_rest = true, or name another archive");
+// The keys of the newest files that a new history follows; zero: plain. A copy of a restored file
+// names no parent, so each history may be that. `of_path`: only those of this path count then.
+Result<std::set<uint64_t>> keys_before(const HistoryFolder& history, const std::string& db,
+                                       bool of_path) {
+    const GroupId parent = TANIST_TRY(read_restored_mark(db)).history;
+    std::set<uint64_t> keys;
+    for (const HistoryFolder& other : TANIST_TRY(history.siblings())) {
+        if (!parent.is_zero() && other.group() != parent) continue;
+        if (parent.is_zero() && of_path) {
+            const Result<Origin> origin = other.read_origin();
+            if (!origin || origin->database != db) continue;
+        }
+        const Result<Catalog> catalog = other.list(HistoryFolder::Extent::recent);
+        const bool is_foreign = !catalog && parent.is_zero() &&
+                                std::errc(catalog.error().os_code) == std::errc::permission_denied;
+        if (!catalog && !is_foreign) return catalog.error();
+        if (catalog && !catalog->logs.empty()) keys.insert(catalog->tip()->key);
+    }
+    return keys;
+}
+
+// An encrypted archive gets no plain text. Nor does a new history begin with a key that this node
+// has made by itself: the operator has saved the former one, and knows of no other.
+Status check_key(const HistoryFolder& history, const Catalog& catalog,
+                 const ArchiverOptions& options) {
+    const bool encrypts = history.key() != 0;
+    if (encrypts && (options.is_key_named || !catalog.logs.empty())) return ok_status();
+    std::set<uint64_t> keys = catalog.logs.empty()
+                                  ? TANIST_TRY(keys_before(history, options.db, encrypts))
+                                  : std::set{catalog.tip()->key};
+    keys.erase(0);
+    if (keys.empty() || keys.contains(history.key())) return ok_status();
+    if (!encrypts) {
+        return refused(
+            "the archive is encrypted, and this node would write plain text; set "
+            "encrypt_at_rest = true with the archive's key, or name another archive");
+    }
+    return refused("the archive has another key than " + Layout(options.db).log_key() +
+                   "; to go on with that new key, keep a copy of it on another machine, and name "
+                   "the file in encrypt_at_rest_key");
 }
 
 }  // namespace
@@ -248,7 +277,7 @@ Status Archiver::resume(LogReader& reader) {
     for (const HistoryFolder::Extent extent :
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
         Catalog catalog = TANIST_TRY(history_.list(extent));
-        TANIST_TRY(refuse_plain_text(history_, catalog, options_.db));
+        TANIST_TRY(check_key(history_, catalog, options_));
         TANIST_TRY(ensure_origin(history_, catalog, options_.db));
         catalog.emptied.clear();  // a torn end is removed below, or it would stay as a branch
         std::vector<ArchivedFile> files = catalog.complete().logs;

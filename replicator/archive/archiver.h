@@ -35,7 +35,8 @@ struct ArchiverOptions {
     ArchiveSettings settings;  // has a location
     uint64_t settings_hash;    // for ArchiveReport
     GroupId group;
-    ArchiveKeys keys;  // one, or none
+    ArchiveKeys keys;           // one, or none
+    bool is_key_named = false;  // by encrypt_at_rest_key, so the operator knows it
     std::unique_ptr<LiveDatabase> database;
     std::optional<ArchivedLog> primary;  // nothing: this node is a replica
 };

@@ -62,6 +62,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
             .settings_hash = archive_settings_hash(settings),
             .group = log.group(),
             .keys = settings.encrypt_at_rest ? ArchiveKeys{key} : ArchiveKeys{},
+            .is_key_named = !settings.encrypt_at_rest_key.empty(),
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
             .primary = ArchivedLog{log, settings.segment_bytes(),
                                    [&capture] { return capture.view().log_bytes.load(); },

@@ -55,3 +55,69 @@ def the_status_of_a_stopped_replica_shows_the_hold_of_its_next_start(lab):
     assert is_held(lab, B)
     start(lab, 'b'), lab.stop('b'), lab.must('hold', B, '--release')
     assert not is_held(lab, B)
+
+
+def archive_options(lab):
+    return '--archive', lab.folder + '/archive', '--archive-every', '20ms'
+
+
+def restore_encrypted_primary(lab):
+    """safe.key is the operator's copy of the lost node's key."""
+    create(A, 1), lab.must('init', A), start(lab, 'a', *archive_options(lab), *SEALED), lab.wait_archived(A)
+    shutil.copy(A + '-tanist/log.key', 'safe.key'), lab.stop('a'), shutil.rmtree('a'), os.mkdir('a')
+    lab.must('restore', 'archive', A, '--key-file', 'safe.key')
+
+
+def start_anew(lab, node, *options):
+    lab.must('init', node + '/x.db'), start(lab, node, *archive_options(lab), *options)
+
+
+def copy_without_attributes(path):
+    os.makedirs(os.path.dirname(path), exist_ok=True), shutil.copyfile(A, 'copy'), os.rename('copy', path)
+
+
+@case
+def a_restored_primary_archives_with_a_new_key_only_if_that_is_named(lab):
+    restore_encrypted_primary(lab), start_anew(lab, 'a', *SEALED), eventually(lambda: 'another key than' in lab.problems(A))
+    lab.stop('a'), start(lab, 'a', *archive_options(lab), *SEALED, '--encrypt-at-rest-key', f'{lab.folder}/{A}-tanist/log.key')
+    lab.wait_archived(A)
+
+
+@case
+def a_restored_primary_returns_to_the_saved_key(lab):
+    restore_encrypted_primary(lab), start_anew(lab, 'a', *SEALED), eventually(lambda: 'another key than' in lab.problems(A)), lab.stop('a')
+    os.rename(A + '-tanist/log', 'away'), shutil.copy('safe.key', A + '-tanist/log.key'), start(lab, 'a'), insert(lab.connect(A), 2)
+    lab.wait_archived(A), lab.must('restore', 'archive', 'out.db', '--key-file', 'safe.key')
+    assert values('out.db') == [1, 2]
+
+
+@case
+def a_history_of_another_user_keeps_no_database_from_its_archive(lab):
+    if os.getuid() != 0:
+        raise Skipped('it must act as another user')
+    create(A), os.makedirs('archive/' + 'ab' * 16, 0o700), subprocess.run('chmod 755 . && chown nobody archive && chown -R nobody a', shell=True)
+    lab.must('init', A), lab.daemon(A, *archive_options(lab)), eventually(lambda: glob.glob('archive/*/base/*'))
+
+
+@case
+def a_copy_at_the_path_of_a_lost_primary_makes_no_new_key_for_its_archive(lab):
+    restore_encrypted_primary(lab), copy_without_attributes(A), start_anew(lab, 'a', *SEALED)
+    eventually(lambda: 'another key than' in lab.problems(A))
+
+
+@case
+def a_restored_primary_goes_on_with_the_saved_key(lab):
+    restore_encrypted_primary(lab), lab.must('init', A), shutil.copy('safe.key', A + '-tanist/log.key'), start_anew(lab, 'a', *SEALED)
+    insert(lab.connect(A), 2), lab.wait_archived(A)
+
+
+@case
+def another_database_may_bring_its_own_key_to_an_archive(lab):
+    restore_encrypted_primary(lab), os.mkdir('c'), create('c/x.db'), start_anew(lab, 'c', *SEALED), lab.wait_archived('c/x.db')
+
+
+@case
+def a_copy_of_a_restored_file_adds_no_plain_text_to_an_encrypted_archive(lab):
+    restore_encrypted_primary(lab), copy_without_attributes('c/x.db'), start_anew(lab, 'c')
+    eventually(lambda: 'would write plain text' in lab.problems('c/x.db'))
+    assert len(glob.glob('archive/*/')) == 1
