@@ -1,6 +1,5 @@
 #include "replicator/members/log_key.h"
 
-#include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/identity.h"
 #include "replicator/os/file.h"
@@ -50,21 +49,6 @@ Result<std::shared_ptr<const LogCipher>> find_log_cipher(const Layout& layout,
     const std::string path = path_of(layout, settings);
     if (!path_exists(path)) return std::shared_ptr<const LogCipher>();
     return load_log_key(path);
-}
-
-Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout,
-                                                    const Settings& settings) {
-    if (settings.log_key) return settings.log_key;
-    const auto found = TANIST_TRY(find_log_cipher(layout, settings));
-    if (found || !settings.encrypt_at_rest) return found;
-    // A secret may not be mounted yet. It would hide a key that was made in its place.
-    if (!settings.encrypt_at_rest_key.empty()) {
-        return refused("the key " + settings.encrypt_at_rest_key +
-                       " is missing; put it there, or for a first key run: tanist log make-key " +
-                       shell_word(settings.encrypt_at_rest_key));
-    }
-    TANIST_TRY(make_log_key(layout.log_key()));
-    return load_log_key(layout.log_key());
 }
 
 Result<std::shared_ptr<const LogCipher>> log_cipher_of(const std::string& directory,

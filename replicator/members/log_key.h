@@ -16,10 +16,6 @@ namespace tanist {
 Result<std::shared_ptr<const LogCipher>> load_log_key(const std::string& path);
 // refused: the file exists.
 Status make_log_key(const std::string& path);
-// Returns the cipher for this node's log: Settings::log_key, else that of the file. If there is
-// none, `encrypt_at_rest` creates the default file; a named file is refused. Without that setting
-// the result may be null. A key may exist then, too: the log may still have encrypted records.
-Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout, const Settings& settings);
 // Returns the cipher of the file, or null. Creates no key.
 Result<std::shared_ptr<const LogCipher>> find_log_cipher(const Layout& layout,
                                                          const Settings& settings);

@@ -19,6 +19,7 @@
 #include "replicator/os/priority.h"
 #include "replicator/os/this_process/program.h"
 #include "replicator/peer/find_newer_epoch.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/replica/outside_writes.h"
 #include "replicator/status/silence.h"

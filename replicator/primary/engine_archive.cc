@@ -1,8 +1,8 @@
 #include "replicator/primary/engine_archive.h"
 
 #include "replicator/config/commit_settings.h"
-#include "replicator/members/log_key.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/primary/pages/page_access.h"
 
 namespace tanist {

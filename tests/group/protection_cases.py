@@ -121,3 +121,9 @@ def a_copy_of_a_restored_file_adds_no_plain_text_to_an_encrypted_archive(lab):
     restore_encrypted_primary(lab), copy_without_attributes('c/x.db'), start_anew(lab, 'c')
     eventually(lambda: 'would write plain text' in lab.problems('c/x.db'))
     assert len(glob.glob('archive/*/')) == 1
+
+
+@case
+def a_start_without_the_default_key_makes_no_other(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', *SEALED), lab.stop('a'), os.rename(A + '-tanist/log.key', 'safe.key')
+    assert 'no key is here' in lab.refusal('--db', A) and not os.path.exists(A + '-tanist/log.key')

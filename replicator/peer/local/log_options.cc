@@ -1,8 +1,28 @@
 #include "replicator/peer/local/log_options.h"
 
+#include "replicator/base/text/printable.h"
+#include "replicator/log/directory.h"
 #include "replicator/members/log_key.h"
 
 namespace tanist {
+
+Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout,
+                                                    const Settings& settings) {
+    if (settings.log_key) return settings.log_key;
+    const auto found = TANIST_TRY(find_log_cipher(layout, settings));
+    if (found || !settings.encrypt_at_rest) return found;
+    // A secret may not be mounted yet. It would hide a key that was made in its place.
+    if (!settings.encrypt_at_rest_key.empty()) {
+        return refused("the key " + settings.encrypt_at_rest_key +
+                       " is missing; put it there, or for a first key run: tanist log make-key " +
+                       shell_word(settings.encrypt_at_rest_key));
+    }
+    // A new key would pass for the lost one, also in the next backup of that file.
+    const auto log = find_log(layout.log(), nullptr, GroupId(), false, {});
+    if (!log && log.error().code == Errc::refused) return log.error();
+    TANIST_TRY(make_log_key(layout.log_key()));
+    return load_log_key(layout.log_key());
+}
 
 Result<LogOptions> log_options(const Layout& layout, const Settings& settings) {
     LogOptions options;

@@ -7,6 +7,10 @@
 
 namespace tanist {
 
+// Returns the cipher for this node's log: Settings::log_key, else that of the file. If there is
+// none, `encrypt_at_rest` creates the default file; a named file is refused. Without that setting
+// the result may be null. A key may exist then, too: the log may still have encrypted records.
+Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout, const Settings& settings);
 // May create the key. Errors: as log_cipher().
 Result<LogOptions> log_options(const Layout& layout, const Settings& settings);
 

@@ -6,6 +6,7 @@
 
 #include "replicator/os/file.h"
 #include "tests/support/temp_dir.h"
+#include "replicator/peer/local/log_options.h"
 
 namespace tanist {
 namespace {
