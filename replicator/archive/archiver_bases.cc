@@ -319,7 +319,7 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
         }
     }
     const Lock lock(mutex_);
-    conflict_ = conflict;
+    conflict_ = conflict.empty() ? describe_skipped(spans, *own) : conflict;
     publish();
     return ok_status();
 }

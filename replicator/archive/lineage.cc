@@ -16,6 +16,7 @@ namespace {
 
 constexpr const char* kRestoredAttribute = "user.tanist.restored";
 constexpr size_t kMarkBytesMax = 128;
+constexpr Lsn kRecordsOfStart(1);  // a start without a commit archives only its GAP
 
 std::string mark_text(const std::string& path, GroupId history) {
     const Result<FileStat> file = stat_path(path);
@@ -61,6 +62,12 @@ std::string describe(const HistorySpan& span) {
 Error refuse_choice(const std::string& doubt, const HistorySpan& one, const HistorySpan& other) {
     return refused(doubt + "; restore from the folder of the right one, or move the other away: " +
                    describe(one) + " or " + describe(other));
+}
+
+const HistorySpan* parent_of(const std::vector<HistorySpan>& spans, const HistorySpan& child) {
+    const auto parent = std::ranges::find(spans, child.origin.parent,
+                                          [](auto& one) { return one.history.group(); });
+    return parent == spans.end() ? nullptr : &*parent;
 }
 
 // A history whose origin is damaged may be of any database.
@@ -189,18 +196,50 @@ std::string describe_conflict(const std::vector<HistorySpan>& spans, const Histo
     if (!certain) return "a restore cannot choose: " + certain.error().message;
     const HistorySpan* child = &own;
     for (size_t step = 0; step < spans.size(); ++step) {
-        const auto parent = std::ranges::find(spans, child->origin.parent,
-                                              [](auto& one) { return one.history.group(); });
-        if (parent == spans.end()) break;
+        const HistorySpan* parent = parent_of(spans, *child);
+        if (parent == nullptr) break;
         if (parent->outgrew(*child)) {
             return "this database lacks the records after " + to_string(child->origin.parent_end) +
                    ", which were archived after its restore; restore what you need from this "
                    "folder, then move it and all older ones away: " +
                    parent->history.where();
         }
-        child = &*parent;
+        child = parent;
     }
     return "";
+}
+
+std::string describe_skipped(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
+    for (const HistorySpan& span : spans) {
+        if (span.has_base || span.end.lsn <= kRecordsOfStart ||
+            span.origin.began >= own.origin.began)
+            continue;
+        return "an earlier start of this database ended before its first base, so its commits "
+               "until " +
+               to_string(span.ended) + " cannot be restored; if its disk is lost, remove " +
+               span.history.where();
+    }
+    return "";
+}
+
+const HistorySpan* original_of(const std::vector<HistorySpan>& spans, const HistorySpan& copy) {
+    const auto is_other = [&](const HistorySpan& span) {
+        return !span.origin.database.empty() && !copy.origin.names(span.origin.database) &&
+               !copy.origin.names(span.origin.first_database);
+    };
+    const HistorySpan* original = parent_of(spans, copy);
+    for (size_t step = 0; original != nullptr && !is_other(*original); ++step)
+        original = step < spans.size() ? parent_of(spans, *original) : nullptr;
+    if (original == nullptr) return nullptr;
+    // A file keeps the mark of its restore, so a copy of it names a history that has ended long
+    // ago.
+    const Roots roots(spans);
+    for (const HistorySpan& span : spans) {
+        if (span.has_base && span.ended > original->ended && is_other(span) &&
+            roots.of(span) == roots.of(*original) && span.origin.names(original->origin.database))
+            original = &span;
+    }
+    return original;
 }
 
 // A history stays as long as it is the only link between two that stay.

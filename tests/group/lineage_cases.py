@@ -154,3 +154,21 @@ def lineage_expires_by_no_clock_that_a_later_machine_contradicts(lab):
         fill(lab, 'a/x.db'), (daemon := lab.daemon('a/x.db', *filling(lab)))
     run('a/x.db', 'INSERT INTO t VALUES(2)'), lab.wait_archived('a/x.db'), daemon.terminate(), daemon.wait()
     assert all(map(os.path.exists, made))
+
+
+def refill(lab, node):
+    lab.nodes[node] = lab.daemon(node + '/x.db', *filling(lab), '--archive-every', '20ms')
+
+
+def lose_before_first_base(lab, *new):
+    """A filled machine is lost, and so is its base. Returns the folder of its history."""
+    (earlier := glob.glob('archive/*')), refill(lab, 'a'), lab.wait_archived('a/x.db'), new and commit(lab, 'a', *new), lose(lab, 'a')
+    lost, = set(glob.glob('archive/*')) - set(earlier)
+    shutil.rmtree(lost + '/base')
+    return lost
+
+
+@case
+def a_fill_names_a_history_without_a_base_if_that_has_commits(lab):
+    set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), lose_before_first_base(lab), (lost := lose_before_first_base(lab, 2))
+    refill(lab, 'a'), has_problem(lab, 'a', lost), shutil.rmtree(lost), eventually(lambda: not lab.problems('a/x.db'))
