@@ -172,3 +172,18 @@ def lose_before_first_base(lab, *new):
 def a_fill_names_a_history_without_a_base_if_that_has_commits(lab):
     set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), lose_before_first_base(lab), (lost := lose_before_first_base(lab, 2))
     refill(lab, 'a'), has_problem(lab, 'a', lost), shutil.rmtree(lost), eventually(lambda: not lab.problems('a/x.db'))
+
+
+@case
+def a_copy_of_a_once_restored_database_names_the_newest_history_of_its_original(lab):
+    set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), refill(lab, 'a'), commit(lab, 'a', 2), lab.stop('a')
+    os.mkdir('c'), subprocess.run(['cp', '-a', 'a/x.db', 'c']), lab.must('init', 'c/x.db'), start(lab, 'c'), commit(lab, 'c', 99), lab.stop('c')
+    lab.must('restore', remarks(lab)[0].split()[-1], 'out.db')
+    assert values('out.db') == [1, 2]
+
+
+@case
+def the_second_life_of_a_copy_names_the_original(lab):
+    original = archive_an_earlier_copy(lab)
+    shutil.rmtree('c'), os.mkdir('c'), refill(lab, 'c'), commit(lab, 'c', 99), lab.stop('c')
+    assert remarks(lab)[0].endswith(original)

@@ -231,14 +231,10 @@ Exit run_restore(const Options& options) {
             "time. "
             "To choose, restore from the folder of a history.");
     }
-    for (const HistorySpan& parent : archive.histories) {
-        const std::string& path = parent.origin.database;
-        if (parent.history.group() != span->origin.parent || path.empty() ||
-            span->origin.names(path) || span->origin.names(parent.origin.first_database))
-            continue;
+    if (const HistorySpan* original = original_of(archive.histories, *span)) {
         plan->remarks.push_back(
-            "That database began as a copy of " + path +
-            ". Unless it has replaced that one, restore from: " + parent.history.where());
+            "That database began as a copy of " + original->origin.database +
+            ". Unless it has replaced that one, restore from: " + original->history.where());
     }
     if (!unchecked.empty()) plan->remarks.push_back("Not checked: " + unchecked);
     print_restored(options, *span, *plan, options.check && !options.dry_run && unchecked.empty());
