@@ -30,9 +30,12 @@ Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
 
 // A lost origin is written again with the time of the oldest base, so that histories keep their
 // order.
-Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const std::string& db) {
+Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const std::string& db,
+                     Epoch epoch) {
     Result<Origin> origin = history.read_origin();
-    if (origin && origin->database == db) return ok_status();
+    // A former primary that starts cut off must not claim the history from its successor.
+    const bool is_superseded = !catalog.logs.empty() && catalog.tip()->last.position.epoch > epoch;
+    if (origin && (origin->database == db || is_superseded)) return ok_status();
     if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const UtcTime began =
         catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
@@ -278,7 +281,7 @@ Status Archiver::resume(LogReader& reader) {
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
         Catalog catalog = TANIST_TRY(history_.list(extent));
         TANIST_TRY(check_key(history_, catalog, options_));
-        TANIST_TRY(ensure_origin(history_, catalog, options_.db));
+        TANIST_TRY(ensure_origin(history_, catalog, options_.db, Epoch(control_->epoch.load())));
         catalog.emptied.clear();  // a torn end is removed below, or it would stay as a branch
         std::vector<ArchivedFile> files = catalog.complete().logs;
         std::ranges::sort(files, precedes);

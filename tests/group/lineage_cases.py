@@ -175,6 +175,13 @@ def a_fill_names_a_history_without_a_base_if_that_has_commits(lab):
 
 
 @case
+def a_former_primary_leaves_the_path_of_its_successor_in_the_origin(lab):
+    set_up(lab, 'b'), lab.kill('a'), lab.fail_over(new='b/x.db'), commit(lab, 'b', 1), lab.stop('b'), (before := glob.glob('archive/*/log/**', recursive=True))
+    start(lab, 'a'), insert(lab.connect('a/x.db'), 2), eventually(lambda: glob.glob('archive/*/log/**', recursive=True) != before)
+    assert lab.must('restore', '--list', 'archive')['histories'][0]['database'].endswith('b/x.db')
+
+
+@case
 def a_copy_of_a_once_restored_database_names_the_newest_history_of_its_original(lab):
     set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), refill(lab, 'a'), commit(lab, 'a', 2), lab.stop('a')
     os.mkdir('c'), subprocess.run(['cp', '-a', 'a/x.db', 'c']), lab.must('init', 'c/x.db'), start(lab, 'c'), commit(lab, 'c', 99), lab.stop('c')
