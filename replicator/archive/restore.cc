@@ -170,8 +170,13 @@ Result<File> wait_for_other_restores(const Layout& layout) {
 // The archive may be some seconds behind.
 Status refuse_newer_copies(const Layout& layout, const Settings& settings, const ArchiveKeys& keys,
                            const HistorySpan& span) {
-    const std::string by_hand =
-        "tanist restore '" + span.history.where() + "' " + shell_word(layout.db);
+    const std::string command =
+        "tanist restore '" + span.history.where() + "' " + layout.argument();
+    // A group is restored to a new directory.
+    const std::string by_hand = !layout.is_group()
+                                    ? command
+                                    : "move the directory away, and run: " + command +
+                                          " && tanist init " + layout.argument();
     const auto members = TANIST_TRY(read_other_members(layout));
     if (!settings.replicas.empty() || !members.empty()) {
         return refused(
@@ -190,7 +195,10 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
         return ok_status();
     return refused("the archive ends at " + to_string(span.end) + " and the log of " + layout.db +
                    " at " + to_string(log->end.position) +
-                   "; the daemon archives the rest, for --to-position, after: " + by_hand);
+                   (layout.is_group()
+                        ? "; to begin without the rest, "
+                        : "; the daemon archives the rest, for --to-position, after: ") +
+                   by_hand);
 }
 
 }  // namespace

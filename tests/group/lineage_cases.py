@@ -194,3 +194,12 @@ def the_second_life_of_a_copy_names_the_original(lab):
     original = archive_an_earlier_copy(lab)
     shutil.rmtree('c'), os.mkdir('c'), refill(lab, 'c'), commit(lab, 'c', 99), lab.stop('c')
     assert remarks(lab)[0].endswith(original)
+
+
+@case
+def the_advice_to_restore_a_group_by_hand_works(lab):
+    create('a/x.db', 1), lab.cluster('ab', *filling(lab)[:2]), lab.wait_archived('a'), lab.stop('a'), lab.stop('b')
+    [os.remove(path) for path in glob.glob('a/x.db*') + glob.glob('a/.group') + glob.glob('a/.group-[ws][ah][lm]')]
+    commands = lab.refusal('--db', 'a/', *filling(lab)).split('move the directory away, and run: ')[1].splitlines()[0]
+    os.rename('a', 'away'), subprocess.run(commands, shell=True, check=True, stdout=subprocess.DEVNULL, env={'PATH': lab.build})
+    lab.start('a'), shows('a/x.db', 1)
