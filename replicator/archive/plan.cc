@@ -97,6 +97,15 @@ class Planner {
         for (const auto& [unused, mark] : found) {
             if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
         }
+        // A successor that has just synced continues no file, so the discarded tail is no branch.
+        for (const Timeline* next = timelines_.data(); next != timeline; ++next) {
+            const ArchivedFile& first = *next->logs.front();
+            if (next->is_branch || first.last.position.epoch <= chosen.target.epoch ||
+                first.from.lsn() >= chosen.target.lsn)
+                continue;
+            chosen.remarks.push_back("A failover has discarded the last commits of that state.");
+            break;
+        }
         for (const Timeline& branch : timelines_) {
             if (!branch.is_branch || branch.logs.back()->time <= chosen.time) continue;
             const auto marks = passings(branch, wanted, true);

@@ -203,3 +203,12 @@ def the_advice_to_restore_a_group_by_hand_works(lab):
     commands = lab.refusal('--db', 'a/', *filling(lab)).split('move the directory away, and run: ')[1].splitlines()[0]
     os.rename('a', 'away'), subprocess.run(commands, shell=True, check=True, stdout=subprocess.DEVNULL, env={'PATH': lab.build})
     lab.start('a'), shows('a/x.db', 1)
+
+
+@case
+def a_restore_to_a_time_says_that_a_successor_which_had_just_synced_has_discarded_it(lab):
+    set_up(lab, every='1h'), insert(db := lab.connect('a/x.db'), 1), start(lab, 'b'), lab.add('a/x.db', 'b'), become_equal('a', 'b')
+    insert(db, 2), become_equal('a', 'b'), lab.stop('b'), insert(db, 3), insert(db, 4), db.close(), lab.stop('a')
+    then = lab.must('restore', 'archive', '--dry-run')['time']
+    start(lab, 'b'), lab.fail_over(new='b/x.db'), commit(lab, 'b', 5)
+    assert 'discarded' in str(lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks'])
