@@ -212,6 +212,8 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         if (member->plain)
             return refused(command.node +
                            " is connected to without a key, so it can have no right");
+        if (member->witness)
+            return refused(command.node + " is a witness, so it can have no right");
         member->rights = kPrimaryRights;
         return ok_status();
     }

@@ -236,3 +236,9 @@ def a_removed_voter_that_runs_is_noted_once_for_each_reason(lab):
     lab.must('members', 'remove', lab.leader(), 'd'), eventually(lambda: len(denials()) >= 2)
     eventually(lambda: lab.tanist('status', lab.endpoint('b').replace('tcp://', f'tanist://{key(lab, "b")}@')) and len(denials()) >= 3)
     assert len(set(denials())) == len(denials())
+
+
+@case
+def a_witness_gets_no_right(lab):
+    keyed_cluster(lab, 'abw')
+    assert 'is a witness' in str(lab.tanist('members', 'allow-lead', 'a', 'w')['error'])
