@@ -134,13 +134,16 @@ void warn_of_lost_rule(PromotionPlan& plan, const failover::Config& config, cons
 }
 
 // `counts_alone`: a confirmed commit may be on this member only.
-void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bool counts_alone) {
+void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bool may_lead,
+               bool counts_alone) {
     if (answer.log_end > end) {
         plan.behind = true;
-        plan.unsafe.insert(plan.unsafe.begin(),
-                           answer.endpoint + " has more of the history, up to " +
-                               to_string(answer.log_end) +
-                               (answer.whole ? "; promote that one" : ", and needs a sync itself"));
+        const char* remedy = !answer.whole ? ", and needs a sync itself"
+                             : may_lead    ? "; promote that one"
+                                           : ", and may not lead";
+        plan.unsafe.insert(plan.unsafe.begin(), answer.endpoint +
+                                                    " has more of the history, up to " +
+                                                    to_string(answer.log_end) + remedy);
     } else if (answer.log_end == end && answer.has_unpacked_commits) {
         plan.unsafe.push_back(answer.endpoint +
                               " may have commits that are not packed yet; see tanist status there");
@@ -288,7 +291,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         // With automatic failover a node may have the primary's role and hold no epoch, for example
         // after a pause.
         if (answer.votes ? answer.leads : answer.open) plan.impossible = refusal_beside(answer);
-        weigh_log(plan, answer, end,
+        weigh_log(plan, answer, end, elections_.list().may_lead(members[i].key),
                   config.manual() && is_primary_outside(elections_.list(), elections_.self()));
     }
     const std::optional<failover::AuthorityView> authority = host->view().authority;

@@ -242,3 +242,10 @@ def a_removed_voter_that_runs_is_noted_once_for_each_reason(lab):
 def a_witness_gets_no_right(lab):
     keyed_cluster(lab, 'abw')
     assert 'is a witness' in str(lab.tanist('members', 'allow-lead', 'a', 'w')['error'])
+
+
+@case
+def promote_advises_no_member_that_may_not_lead(lab):
+    keyed_cluster(lab, 'ab'), lab.start('c'), lab.add('a', 'c', '--no-lead'), lab.streams('a', 2), lab.stop('b')
+    insert(lab.waiting('a/x.db'), 1), lab.kill('a'), lab.start('b')
+    assert 'and may not lead' in str(lab.tanist('promote', 'b', '--yes')['error'])
