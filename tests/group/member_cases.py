@@ -249,3 +249,11 @@ def promote_advises_no_member_that_may_not_lead(lab):
     keyed_cluster(lab, 'ab'), lab.start('c'), lab.add('a', 'c', '--no-lead'), lab.streams('a', 2), lab.stop('b')
     insert(lab.waiting('a/x.db'), 1), lab.kill('a'), lab.start('b')
     assert 'and may not lead' in str(lab.tanist('promote', 'b', '--yes')['error'])
+
+
+@case
+def the_steps_after_a_leak_of_the_primarys_identity_work_for_voters(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC), lab.leader(), lab.must('pause', 'a'), [lab.stop(node) for node in 'abc']
+    lab.must('members', 'forget-voters', 'a'), os.remove('a/.group-tanist/members'), os.remove('a/.group-tanist/identity')
+    [shutil.rmtree(node + '/.group-tanist') for node in 'bc'], [lab.start(node) for node in 'abc'], lab.add('a', 'b'), lab.add('a', 'c')
+    eventually(lambda: not why_not_opened(lab, 'a/x.db')), become_equal(*'abc')
