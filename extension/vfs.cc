@@ -189,7 +189,10 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             return SQLITE_OK;
         case SQLITE_FCNTL_SYNC:
             if (db.journal != Journal::first_transaction) break;
-            if (!db.may_commit()) return commit_step_ended(db, kReadOnlyHere);
+            if (const int rc =
+                    guarded(SQLITE_IOERR, [&] { return may_commit_first_transaction(db); });
+                rc != SQLITE_OK)
+                return commit_step_ended(db, rc);
             // With a super-journal, SQLite would ignore that the commit is not confirmed.
             if (argument != nullptr && db.settings.commit.rule.waits())
                 return commit_step_ended(db, kRuleImpossible);

@@ -118,6 +118,14 @@ int begin_without_wal(DatabaseFile& file, sqlite3_file* real) {
     return SQLITE_OK;
 }
 
+// A drain takes an empty file for absent, so it does not wait for this writer. But the pages are
+// written by now, and any later drain sees them. A pause ends after the role has changed, so the
+// role is read last.
+int may_commit_first_transaction(DatabaseFile& file) {
+    if (file.group_pauses() || !file.may_commit()) return kReadOnlyHere;
+    return file.has_lost_name() ? SQLITE_READONLY_DBMOVED : SQLITE_OK;
+}
+
 int end_first_transaction(DatabaseFile& file, sqlite3_file* real) {
     file.journal = DatabaseFile::Journal::barred;
     // The engine reads no locked file. A transaction that turns to WAL mode has no open cursor.
