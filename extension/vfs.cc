@@ -146,6 +146,10 @@ void await_packer(DatabaseFile& db, PackerWait why) noexcept {
     });
 }
 
+bool has_lost_name(DatabaseFile& db) noexcept {
+    return guarded(true, [&] { return db.has_lost_name(); });
+}
+
 // In WAL mode SQLite asks for more than a SHARED lock only to delete the WAL. That is refused: the
 // engine may not have read its end yet. Outside WAL mode SQLite asks for RESERVED to write, which
 // nothing would capture. It asks for EXCLUSIVE to play back a hot journal, which must pass.
@@ -158,6 +162,9 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
         if (level == SQLITE_LOCK_EXCLUSIVE) await_packer(db, PackerWait::closing);
+    } else if (level <= SQLITE_LOCK_RESERVED && db.in_group() && has_lost_name(db)) {
+        // For an empty file, SQLite would delete the WAL of the one that has this name now.
+        return SQLITE_READONLY_DBMOVED;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
         db.without_wal = guarded(kUnreplicated, [&] { return turn_to_wal(db, real_of(file)); });
     } else if (level == SQLITE_LOCK_RESERVED) {

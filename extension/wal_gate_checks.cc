@@ -61,7 +61,9 @@ bool DatabaseFile::has_lost_name() {
                engine_sign(*control) == EngineSign::at_work) {
         changes = control->group.name_changes.load();
     }
-    if (changes && changes == in_place_at) return false;
+    // The packer may not have counted a rename yet, and an empty file has no other guard.
+    if (changes && changes == in_place_at && (!in_group() || gate.region() != nullptr))
+        return false;
     const Result<FileStat> found = stat_path(opened_as);
     const bool has_left = !found || found->id() != id;
     in_place_at = has_left ? std::nullopt : changes;

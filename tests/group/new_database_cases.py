@@ -18,6 +18,24 @@ def a_switchover_loses_no_first_commit(lab):
     assert switchover.result()['done'] and not values(NEW) and not lab.saved('a')
 
 
+def replace_new_database():
+    create('a/new.tmp', 1), os.rename('a/new.tmp', NEW)
+
+
+@case
+def a_connection_to_a_replaced_empty_file_deletes_no_wal(lab):
+    create(A), lab.cluster(), (early := lab.connect(NEW)), replace_new_database(), lab.program(NEW, 'INSERT INTO t VALUES(2)'), shows('b/new.db', 1, 2)
+    assert failure(early, 'SELECT * FROM t') == sqlite3.SQLITE_READONLY_DBMOVED and os.path.exists(NEW + '-wal')
+
+
+@case
+def a_replaced_empty_file_begins_no_first_transaction(lab):
+    create(A), lab.cluster(), (early := lab.connect(NEW)).executescript('BEGIN; SELECT * FROM sqlite_master')
+    with lab.hanging_thread('a', 'pack'):  # it counts the renames
+        replace_new_database()
+        assert failure(early, 'CREATE TABLE u(v)') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
 @case
 def a_deleted_empty_file_takes_no_first_commit(lab):
     create(A), lab.cluster(), (db := begin_first_transaction(lab)), os.remove(NEW), create('a/later.db'), shows('b/later.db')
