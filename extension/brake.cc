@@ -17,6 +17,7 @@ constexpr Nanos kSlowest = 10ms;
 constexpr Nanos kPatience = 100ms;  // beyond the bound
 
 std::optional<VisibleWal> visible_wal(const DatabaseFile& file) {
+    if (file.gate.region() == nullptr) return VisibleWal{.end = {}, .in_group = true};  // it is new
     const auto header = read_wal_index_header(file.gate.region());
     if (!header) return {};
     return VisibleWal{
@@ -54,9 +55,7 @@ void record_commit_for_brake(DatabaseFile& file, uint32_t frames) {
 
 int brake(DatabaseFile& file) {
     const LagBound& bound = file.settings.max_lag;
-    if (bound.unit == LagBound::Unit::none || !file.control || file.gate.region() == nullptr) {
-        return SQLITE_OK;
-    }
+    if (bound.unit == LagBound::Unit::none || !file.control) return SQLITE_OK;
     if (!has_replicas(file)) return SQLITE_OK;
     const Instant deadline = boot_now() + kPatience;
     bool slowed = false;

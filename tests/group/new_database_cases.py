@@ -40,3 +40,19 @@ def a_replaced_empty_file_begins_no_first_transaction(lab):
 def a_deleted_empty_file_takes_no_first_commit(lab):
     create(A), lab.cluster(), (db := begin_first_transaction(lab)), os.remove(NEW), create('a/later.db'), shows('b/later.db')
     assert failure(db, 'COMMIT') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
+def max_lag_holds_for_a_first_commit(lab):
+    create(A), lab.cluster(max_lag='3 commits'), lab.kill('b'), (db := lab.connect(A)).execute('PRAGMA busy_timeout=0')
+    eventually(lambda: failure(db, 'INSERT INTO t VALUES(1)') == sqlite3.SQLITE_BUSY)
+    (new := lab.connect(NEW)).execute('PRAGMA busy_timeout=0'), eventually(lambda: not lab.databases('a')['pending'])
+    assert failure(new, 'CREATE TABLE t(v)') == sqlite3.SQLITE_BUSY
+
+
+@case
+def max_lag_counts_no_pending_database_against_a_first_commit(lab):
+    create(A), lab.cluster(max_lag='3 commits'), lab.connect(A), (locked := [lab.connect(f'file:a/{name}.db?vfs={stock_vfs()}') for name in 'ghij'])
+    for db in locked:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(v)')
+    eventually(lambda: lab.databases('a')['pending'] == 4), lab.connect(NEW).executescript('PRAGMA busy_timeout=0; CREATE TABLE t(v)')
