@@ -390,6 +390,12 @@ std::string why_other_name(const std::string& path) {
            "name, or mount the whole directory";
 }
 
+std::string why_mark_stays(const std::string& path) {
+    return path +
+           " is marked read-only, and may be a replica or fenced under another name; to write, "
+           "make a copy with cp";
+}
+
 int open_unreplicated(const char* name, sqlite3_file* file, int flags, int* out_flags) noexcept {
     const auto has = [](int all, int wanted) { return (all & wanted) == wanted; };
     int opened_flags = flags;
@@ -404,12 +410,15 @@ int open_unreplicated(const char* name, sqlite3_file* file, int flags, int* out_
     rc = guarded(SQLITE_CANTOPEN, [&] {
         if (std::string why = why_other_name(name); !why.empty())
             refused = refused_database(name, std::move(why));
+        if (!has_read_only_mark(file)) return SQLITE_OK;
+        if (may_have_other_name(name)) {
+            log_with_code(SQLITE_WARNING, why_mark_stays(name));
+        } else {
+            mend_copy_of_replica(file);
+        }
         return SQLITE_OK;
     });
-    if (rc == SQLITE_OK && refused == nullptr) {
-        mend_copy_of_replica(file);
-        return SQLITE_OK;
-    }
+    if (rc == SQLITE_OK && refused == nullptr) return SQLITE_OK;
     file->pMethods->xClose(file);
     file->pMethods = nullptr;
     return rc != SQLITE_OK ? rc : open_refused(file, std::move(refused));
@@ -466,6 +475,9 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         const bool sets_up =
             db->node_role == Role::unknown && (opened_flags & SQLITE_OPEN_READWRITE) != 0;
         if (sets_up && db->refusal.empty()) db->refusal = why_other_name(db->opened_as);
+        if (sets_up && db->refusal.empty() && has_read_only_mark(real_of(file)) &&
+            may_have_other_name(db->opened_as))
+            db->refusal = why_mark_stays(db->opened_as);
         if (auto found = stat_path(db->opened_as); found.ok()) db->id = found->id();
         return SQLITE_OK;
     });

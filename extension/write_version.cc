@@ -40,11 +40,14 @@ const void* WriteVersion::restore(const void* in, int count, int64_t offset) {
     return copy_.data();
 }
 
+bool has_read_only_mark(sqlite3_file* file) {
+    uint8_t header[kAt + 1];
+    return file->pMethods->xRead(file, header, sizeof header, 0) == SQLITE_OK &&
+           is_page_1(header, sizeof header) && header[kAt] == kReadOnly;
+}
+
 void mend_copy_of_replica(sqlite3_file* file) {
     const sqlite3_io_methods& io = *file->pMethods;
-    uint8_t header[kAt + 1];
-    if (io.xRead(file, header, sizeof header, 0) != SQLITE_OK) return;
-    if (!is_page_1(header, sizeof header) || header[kAt] != kReadOnly) return;
     bool alone = true;
     for (const int level : {SQLITE_LOCK_SHARED, SQLITE_LOCK_RESERVED, SQLITE_LOCK_EXCLUSIVE}) {
         alone = alone && io.xLock(file, level) == SQLITE_OK;

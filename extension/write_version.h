@@ -33,9 +33,10 @@ class WriteVersion {
     std::vector<uint8_t> copy_;
 };
 
+bool has_read_only_mark(sqlite3_file* file);  // in the database file itself
 // A copy of a replica keeps write version 3 without any files beside it that explain it. It is an
 // ordinary database, so it gets its 2 back, unless another connection uses the file. Requires:
-// `file` was just opened for writing, and is no replica here.
+// `file` was just opened for writing, has the mark, and is no replica here.
 void mend_copy_of_replica(sqlite3_file* file);
 
 }  // namespace tanist

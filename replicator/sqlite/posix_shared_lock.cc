@@ -47,19 +47,6 @@ struct flock lock_of(short type, off_t first, off_t bytes) {
 // STATX_ATTR_MOUNT_ROOT of Linux 5.8, which older headers lack.
 constexpr uint64_t kMountRoot = 0x2000;
 
-struct Names {
-    struct statx file {};
-    bool is_mounted() const { return (file.stx_attributes & kMountRoot) != 0; }
-    bool may_be_many() const { return file.stx_nlink > 1 || is_mounted(); }
-};
-
-// All zeros if there is no such file.
-Names names_of(const std::string& path) {
-    Names names;
-    ::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK, &names.file);
-    return names;
-}
-
 // Whether the process has a mount of a file with the name of `path`, or cannot be seen. The fourth
 // field of a line is the mount's source within its file system, with spaces escaped.
 bool may_have_mounted(int process, const std::string& path) {
@@ -205,13 +192,19 @@ std::optional<int> SharedLock::user_by_another_name(const std::string& path) con
     } else if (index.error().code != Errc::not_found) {
         return {};
     }
-    if (!names_of(path).may_be_many() && !may_have_mounted(user.l_pid, path)) return {};
+    if (!may_have_other_name(path) && !may_have_mounted(user.l_pid, path)) return {};
     return user.l_pid;
 }
 
 void SharedLock::show_engine() {
     struct flock lock = lock_of(F_RDLCK, kEngineByte, 1);
     ::fcntl(fd_, F_OFD_SETLK, &lock);
+}
+
+bool may_have_other_name(const std::string& path) {
+    struct statx file {};  // all zeros if there is no such file
+    ::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK, &file);
+    return file.stx_nlink > 1 || (file.stx_attributes & kMountRoot) != 0;
 }
 
 // /proc/locks cannot tell: while other processes release locks, its reader misses lines.
@@ -221,7 +214,7 @@ bool is_served_by_another_name(const std::string& path) {
         return ::fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK &&
                lock.l_start + lock.l_len == kEngineByte + 1;  // so no lock of the whole file
     };
-    return names_of(path).may_be_many() && find_descriptor(path, shows_engine) >= 0;
+    return may_have_other_name(path) && find_descriptor(path, shows_engine) >= 0;
 }
 
 // The kernel grants a read lease only if no process has the file open for writing. A process that

@@ -25,8 +25,10 @@ namespace tanist {
 // system cannot tell.
 bool is_open_for_writing(int read_only_fd);
 
-// True if the file at `path` is a mount point or has hard links, and an engine serves it. That
-// engine may use another name, and so another WAL. Requires: this process has the file open.
+// True if the file at `path` is a mount point or has hard links.
+bool may_have_other_name(const std::string& path);
+// The same, and an engine serves it. That engine may use another name, and so another WAL.
+// Requires: this process has the file open.
 bool is_served_by_another_name(const std::string& path);
 
 class SharedLock {
