@@ -510,7 +510,10 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     }
     if (!node.ok()) TANIST_TRY(refuse_link_left_behind(file->layout));
     if (file->node_role == Role::unknown && !in_uri) {
+        const Status met = refuse_unmet_uri(path, uri);
+        if (!in_environment && !met) return met.error();
         if (!in_environment) return std::unique_ptr<DatabaseFile>();
+        if (!met) file->why_not_attached = met.error().message;
         file->only_if_main = true;
     }
     // Without a node file, the directory is not ours: find_node() in members/setup.h.

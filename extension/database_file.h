@@ -66,8 +66,9 @@ struct DatabaseFile {
         std::make_shared<Reference>(Reference{this, opened_as + "-wal"});
     Settings settings;
     bool is_copy = false;  // its directory was copied here: read-only, and the settings are ignored
-    bool only_if_main = false;  // only the environment asks for its replication
-    bool is_main = false;       // a connection was opened on it; it was not attached
+    bool only_if_main = false;     // only the environment asks for its replication
+    std::string why_not_attached;  // then, if its URI counts on replication
+    bool is_main = false;          // a connection was opened on it; it was not attached
     // Those of kArchiveSettings that the URI or the environment has, until they are stored.
     std::vector<const char*> given_for_archive;
     std::string own_archive;    // the archive, if the URI or the environment names it
@@ -188,6 +189,10 @@ struct Asked {
     bool in_environment;  // counts only for a main database
 };
 Asked asked_to_replicate(const UriSource& uri);
+// The refusal of a database that is not set up. `asked`: what the program has opened it with.
+Error not_set_up(const std::string& path, const std::string& asked);
+// For a database that is not set up. refused: its URI counts on replication.
+Status refuse_unmet_uri(const std::string& path, const UriSource& uri);
 // The environment overrides the settings file, and the URI overrides both.
 Status apply_choices(DatabaseFile& file, const UriSource& uri);
 

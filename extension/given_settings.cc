@@ -3,6 +3,7 @@
 
 #include "extension/database_file.h"
 #include "extension/host/host.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/owner.h"
@@ -43,6 +44,20 @@ Asked asked_to_replicate(const UriSource& uri) {
         .in_uri = uri("replicas") || names_archive(uri("archive")),
         .in_environment = from_environment("TANIST_REPLICAS") ||
                           (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")))};
+}
+
+Error not_set_up(const std::string& path, const std::string& asked) {
+    return refused(path + " was opened with " + asked +
+                   ", but it is not set up and no replicas= arrived here; run `tanist init " +
+                   shell_word(path) + "` and `tanist members add " + shell_word(path) +
+                   " ENDPOINT` once");
+}
+
+Status refuse_unmet_uri(const std::string& path, const UriSource& uri) {
+    if (uri("vfs") == "tanist") return not_set_up(path, "vfs=tanist");
+    const auto rule = parse_ack_rule(uri("ack").value_or("async"));
+    return rule && rule->waits() ? Status(not_set_up(path, "ack=" + to_string(*rule)))
+                                 : ok_status();
 }
 
 Status apply_choices(DatabaseFile& file, const UriSource& uri) {

@@ -156,6 +156,12 @@ bool has_lost_name(DatabaseFile& db) noexcept {
 int file_lock(sqlite3_file* file, int level) noexcept {
     DatabaseFile& db = database(file);
     if (db.only_if_main && !db.is_main) {
+        if (db.writable && !db.why_not_attached.empty()) {
+            return guarded(kUnreplicated, [&] {
+                log_with_code(SQLITE_WARNING, db.why_not_attached);
+                return kUnreplicated;
+            });
+        }
         file->pMethods = &kPlainMethods;
         return real_of(file)->pMethods->xLock(real_of(file), level);
     }

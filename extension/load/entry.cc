@@ -52,11 +52,7 @@ Status check_plain(sqlite3* db) {
     sqlite3_vfs* vfs = nullptr;
     sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
     if (path.empty() || !is_named_vfs(vfs)) return ok_status();
-    return Error{Errc::refused, path +
-                                    " was opened with vfs=tanist, but it is not set up and no "
-                                    "replicas= arrived here; run `tanist init " +
-                                    shell_word(path) + "` and `tanist members add " +
-                                    shell_word(path) + " ENDPOINT` once"};
+    return not_set_up(path, "vfs=tanist");
 }
 
 // An open database cannot change its VFS. Its writes would ignore role, lease and ack rule.
