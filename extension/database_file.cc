@@ -135,37 +135,6 @@ LastClose await_last_close(const Layout& layout, Control& control, uint32_t mine
     }
 }
 
-void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& max_lag) {
-    Settings next = file.settings;  // a failed allocation must not leave a weaker rule
-    next.commit = commit;
-    next.max_lag = max_lag;
-    // Each value was accepted when it was chosen.
-    for (const auto& [name, value] : file.chosen)
-        static_cast<void>(apply_setting(next, name, value));
-    file.settings = std::move(next);
-}
-
-// The settings file may be newer than the control block's rule. Unless a service runs, a rule of
-// the file that waits counts until an engine publishes again. A file without one may be half
-// written.
-void prefer_rule_of_files(DatabaseFile& file) {
-    const uint32_t published = file.control->rules_published.load();
-    const uint64_t commit = file.control->commit_policy.load();
-    const uint64_t lag = file.control->max_lag.load();
-    if (file.elects || commit == 0 ||
-        (commit == pack(file.settings.commit) && lag == pack(file.settings.max_lag)))
-        return;
-    if (!file.control->rule_follows_files.load() && engine_lives(file.layout.ship_lock())) return;
-    const Result<Settings> files = read_settings_with_rule(file.layout);
-    if (!files) return;
-    const bool has_new_rule = files->commit.rule.waits() && pack(files->commit) != commit;
-    const bool has_new_lag =
-        files->max_lag.unit != LagBound::Unit::none && pack(files->max_lag) != lag;
-    if (!has_new_rule && !has_new_lag) return;
-    file.outdated_rule = published;
-    take_rule(file, has_new_rule ? files->commit : unpack_commit_policy(commit), files->max_lag);
-}
-
 // An attached database is activated at its first write. But a reader keeps the WAL, too, so it must
 // take part in the last close. It sets nothing up, and passes none of its settings on.
 void activate_reader(DatabaseFile& file) {
@@ -330,18 +299,6 @@ void DatabaseFile::open_control_to_read() {
     if (gate.keeps_control(*this)) return;
     const ActingAsOwner owner(layout.db);
     if (auto found = Control::open(layout.control(), false, false)) control = std::move(*found);
-}
-
-void DatabaseFile::obey_engine() {
-    if (!control) return;
-    if (outdated_rule == control->rules_published.load(std::memory_order_acquire)) return;
-    outdated_rule.reset();
-    const uint64_t commit = control->commit_policy.load(std::memory_order_acquire);
-    const uint64_t lag = control->max_lag.load(std::memory_order_relaxed);
-    if (commit == 0 || (commit == obeyed_commit && lag == obeyed_lag)) return;
-    take_rule(*this, unpack_commit_policy(commit), unpack_lag_bound(lag));
-    obeyed_commit = commit;
-    obeyed_lag = lag;
 }
 
 // A running engine knows its members. Without one, the members file counts.

@@ -128,6 +128,7 @@ struct DatabaseFile {
     // Without a control block, takes role, voters and rule from the files. Call it for each write.
     void follow_files();
     // Takes over the engine's settings for commits, except those that this connection chose itself.
+    // While no engine runs, a rule of the files that waits goes first.
     void obey_engine();
     // invalid: the rule can never be met; the message says why.
     Status check_rule(const AckRule& rule);
@@ -172,6 +173,7 @@ struct DatabaseFile {
     FileId root = root_of_process();  // at the open
     int opened_by = own_process();
     int64_t control_checked_ns = 0;  // coarse clock
+    int64_t rule_checked_ns = 0;     // coarse clock
     int64_t engine_checked_ns = 0;   // last check of the engine, coarse clock
     // Start times of the last engines; the oldest is at `engine_starts` modulo the array's size.
     std::array<int64_t, 3> engine_started_ns = {};
@@ -195,6 +197,13 @@ Error not_set_up(const std::string& path, const std::string& asked);
 Status refuse_unmet_uri(const std::string& path, const UriSource& uri);
 // The environment overrides the settings file, and the URI overrides both.
 Status apply_choices(DatabaseFile& file, const UriSource& uri);
+
+// Sets the rule of `file`, except for what its connection chose itself.
+void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& max_lag);
+// The settings file may be newer than the control block's rule. Unless a service runs, a rule of
+// the file that waits counts until an engine publishes again. A file without one may be half
+// written.
+void prefer_rule_of_files(DatabaseFile& file);
 
 // Call with a name as the program gave it, before find_database() on the same thread.
 void record_given_name(const char* name);

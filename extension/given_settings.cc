@@ -1,4 +1,5 @@
-// Reads the settings that a connection is given, and stores those that the engine must know.
+// Reads the settings that a connection is given or must obey, and stores those that the engine must
+// know.
 #include <algorithm>
 
 #include "extension/database_file.h"
@@ -6,12 +7,14 @@
 #include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/member_list.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
 
 constexpr std::array kOpenSettings{"replicas", "ship", "restore_if_missing"};
+constexpr int64_t kRuleCheckEveryNs = 100'000'000;
 
 // The engine serves all programs, so it reads the other settings from its own files. A URI that
 // asks for no replication may use such a name for its driver.
@@ -83,6 +86,54 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
         }
     }
     return ok_status();
+}
+
+void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& max_lag) {
+    Settings next = file.settings;  // a failed allocation must not leave a weaker rule
+    next.commit = commit;
+    next.max_lag = max_lag;
+    // Each value was accepted when it was chosen.
+    for (const auto& [name, value] : file.chosen)
+        static_cast<void>(apply_setting(next, name, value));
+    file.settings = std::move(next);
+}
+
+void prefer_rule_of_files(DatabaseFile& file) {
+    const uint32_t published = file.control->rules_published.load();
+    const uint64_t commit = file.control->commit_policy.load();
+    const uint64_t lag = file.control->max_lag.load();
+    if (file.elects || commit == 0) return;
+    if (commit == pack(file.settings.commit) && lag == pack(file.settings.max_lag) &&
+        engine_sign(*file.control) != EngineSign::gone)
+        return;
+    if (!file.control->rule_follows_files.load() && engine_lives(file.layout.ship_lock())) return;
+    const Result<Settings> files = read_settings_with_rule(file.layout);
+    if (!files) return;
+    const bool has_new_rule = files->commit.rule.waits() && pack(files->commit) != commit;
+    const bool has_new_lag =
+        files->max_lag.unit != LagBound::Unit::none && pack(files->max_lag) != lag;
+    if (!has_new_rule && !has_new_lag) return file.outdated_rule.reset();
+    file.outdated_rule = published;
+    file.obeyed_commit = 0;  // the next engine may publish the former rule again
+    take_rule(file, has_new_rule ? files->commit : unpack_commit_policy(commit), files->max_lag);
+}
+
+void DatabaseFile::obey_engine() {
+    if (!control) return;
+    if (engine_sign(*control) == EngineSign::gone &&
+        coarse_now_ns() - rule_checked_ns >= kRuleCheckEveryNs) {
+        rule_checked_ns = coarse_now_ns();
+        const ActingAsOwner owner(layout.db);
+        prefer_rule_of_files(*this);
+    }
+    if (outdated_rule == control->rules_published.load(std::memory_order_acquire)) return;
+    outdated_rule.reset();
+    const uint64_t commit = control->commit_policy.load(std::memory_order_acquire);
+    const uint64_t lag = control->max_lag.load(std::memory_order_relaxed);
+    if (commit == 0 || (commit == obeyed_commit && lag == obeyed_lag)) return;
+    take_rule(*this, unpack_commit_policy(commit), unpack_lag_bound(lag));
+    obeyed_commit = commit;
+    obeyed_lag = lag;
 }
 
 Status add_given_replicas(const DatabaseFile& file, const MemberList& held) {

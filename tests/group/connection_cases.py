@@ -1,6 +1,6 @@
 """A connection obeys what counts now, by whatever name, user and URI it was opened."""
 from groups import *
-from sync_cases import A, B, set_up
+from sync_cases import A, B, set_up, start
 
 
 @case
@@ -15,6 +15,42 @@ def an_ack_in_the_uri_of_an_unreplicated_file_is_refused(lab):
 def an_attached_file_with_vfs_tanist_is_refused_unless_it_is_set_up(lab):
     create('x.db')
     assert failure(lab.connect(':memory:'), "ATTACH 'file:x.db?vfs=tanist' AS x")
+
+
+def raise_ack_after_the_service(lab, settings):
+    insert(db := lab.connect(A), 1), shows(B, 1), lab.kill('b'), lab.stop('a')
+    pathlib.Path(settings).write_text('ack = "durable:1"\nack_timeout = "100ms"\n')
+    eventually(lambda: db.execute('PRAGMA tanist_ack').fetchone() == ('durable:1',))
+    assert failure(db, 'INSERT INTO t VALUES(2)')
+
+
+@case
+def an_open_connection_follows_the_settings_file_while_no_engine_runs(lab):
+    create(A), set_up(lab), raise_ack_after_the_service(lab, A + '-tanist/tanist.toml')
+
+
+@case
+def an_open_connection_to_a_group_follows_the_settings_file_while_no_engine_runs(lab):
+    create(A), lab.cluster(), raise_ack_after_the_service(lab, 'a/.group-tanist/tanist.toml')
+
+
+def degrade_during_outage(lab):
+    """Returns a connection that has seen it. The file is strict again."""
+    create(A), lab.must('init', A), (file := pathlib.Path(A + '-tanist/tanist.toml')).write_text(strict := 'ack = "durable:1"\n')
+    set_up(lab), insert(db := lab.connect(A), 1), lab.stop('a'), file.write_text(strict + 'on_timeout = "degrade"')
+    eventually(lambda: db.execute('PRAGMA tanist_on_timeout').fetchone() == ('degrade',)), file.write_text(strict)
+    return db
+
+
+@case
+def an_open_connection_drops_a_withdrawn_rule_when_the_service_is_back(lab):
+    (db := degrade_during_outage(lab)), start(lab, 'a')
+    assert db.execute('PRAGMA tanist_on_timeout').fetchone() == ('fail',)
+
+
+@case
+def an_open_connection_drops_a_withdrawn_rule_while_no_engine_runs(lab):
+    (db := degrade_during_outage(lab)), eventually(lambda: db.execute('PRAGMA tanist_on_timeout').fetchone() == ('fail',))
 
 
 @case
