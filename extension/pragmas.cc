@@ -108,7 +108,7 @@ Result<std::string> captured_position(DatabaseFile& file) {
 }  // namespace
 
 std::string role_text(DatabaseFile& file) {
-    if (file.control) file.gate.follow_control_to_read(file);
+    file.gate.follow_control_to_read(file);
     const bool has_lost_lease = file.role() == Role::primary && file.lease() == LeaseGate::closed;
     return to_string(has_lost_lease ? Role::fenced : file.role());
 }

@@ -57,3 +57,9 @@ def an_open_connection_drops_a_withdrawn_rule_while_no_engine_runs(lab):
 def an_open_by_a_hard_link_takes_no_mark_from_a_replica(lab):
     create(A, 1), lab.cluster(), lab.stop('b'), os.link(B, 'link.db')
     assert 'readonly' in why_not_opened(lab, 'link.db') and is_read_only(B)
+
+
+@case
+def a_read_only_connection_knows_the_role_after_a_switchover(lab):
+    create(A), set_up(lab), (db := lab.connect(f'file:{A}?mode=ro')), lab.must('switchover', A, '--to', 'b')
+    eventually(lambda: db.execute('SELECT tanist_role()').fetchone() == ('replica',))
