@@ -70,6 +70,19 @@ Result<Patterns> read_unless_lost(const Layout& group) {
     return Error{Errc::not_found, group.patterns() + " does not exist"};
 }
 
+// Whether the directory of `path` has the mark of this group. In a shared directory, a planted mark
+// must not stop the files of others.
+bool is_marked_for(const Layout& group, const std::string& path) {
+    const std::string name = directory_part(path) + kMark;
+    const Result<FileStat> mark = stat_path(name), place = stat_path(directory_of(path)),
+                           state = stat_path(group.directory);
+    if (!mark || !place || !state || (mark->owner != place->owner && mark->owner != state->owner))
+        return false;
+    const Result<Bytes> text = read_unchecked_file(name, 2 * kPatternsBytesMax);
+    const std::vector<std::string> lines = split_lines(text ? std::string(as_text(*text)) : "");
+    return lines.size() >= 3 && lines[1] == birth_of(group.root());
+}
+
 // The innermost group above `path` for which `covers` is true. A group without a node file comes
 // last, because the daemon of an outer group packs the files there.
 std::optional<GroupFile> find_group_above(const std::string& path,
@@ -90,7 +103,9 @@ std::optional<GroupFile> find_group_above(const std::string& path,
                                    group = stat_path(found.group.directory);
             return end == path.rfind('/') || (here && group && here->owner == group->owner);
         };
-        if (!(patterns ? covers(*patterns, found.name) : has_one_owner())) continue;
+        if (!(patterns ? covers(*patterns, found.name)
+                       : has_one_owner() || is_marked_for(found.group, path)))
+            continue;
         if (path_exists(found.group.node())) return found;
         if (!without_node) without_node = std::move(found);
     }

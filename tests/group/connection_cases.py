@@ -63,3 +63,13 @@ def an_open_by_a_hard_link_takes_no_mark_from_a_replica(lab):
 def a_read_only_connection_knows_the_role_after_a_switchover(lab):
     create(A), set_up(lab), (db := lab.connect(f'file:{A}?mode=ro')), lab.must('switchover', A, '--to', 'b')
     eventually(lambda: db.execute('SELECT tanist_role()').fetchone() == ('replica',))
+
+
+@case
+def a_directory_that_is_given_to_another_user_takes_no_commit_behind_a_fence(lab):
+    if os.getuid() != 0:
+        raise Skipped('it must act as another user')
+    os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), lab.must('fence', 'a')
+    subprocess.run(f'cp {lab.build}/tanist.so . && chmod 755 . a && chown -R nobody a/t', shell=True, check=True)
+    assert 'is replicated' in subprocess.run(['sqlite3', ':memory:', '.load ./tanist', '.open a/t/x.db', 'INSERT INTO t VALUES(1)'],
+                                             user='nobody', capture_output=True, text=True).stderr
