@@ -118,7 +118,9 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
         return kCommittedUnconfirmed;
     }
     wal_name_synced_ |= ticket != 0;
-    if (visible_at.ns != 0 && last_ == LastCommit::confirmed) confirmed_ = {moment, policy_.rule};
+    // Without a WAL the moment is all zeros, as is that of each new wal-index.
+    if (visible_at.ns != 0 && last_ == LastCommit::confirmed && file.gate.region() != nullptr)
+        confirmed_ = {moment, policy_.rule};
     if (met) return SQLITE_OK;
     const bool timed_out = boot_now() >= deadline_from(began, file.control);
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);

@@ -56,3 +56,11 @@ def max_lag_counts_no_pending_database_against_a_first_commit(lab):
     for db in locked:
         db.executescript('PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(v)')
     eventually(lambda: lab.databases('a')['pending'] == 4), lab.connect(NEW).executescript('PRAGMA busy_timeout=0; CREATE TABLE t(v)')
+
+
+@case
+def a_confirmed_first_commit_confirms_no_later_state(lab):
+    create(A), lab.cluster(), (first := lab.waiting(NEW)).execute('CREATE TABLE t(v UNIQUE)'), lab.kill('b')
+    with contextlib.closing(lab.waiting(NEW, timeout='100ms')) as other:
+        assert failure(other, 'INSERT OR IGNORE INTO t VALUES(1)') == UNCONFIRMED
+    assert failure(first.execute("PRAGMA tanist_ack_timeout='100ms'"), 'INSERT OR IGNORE INTO t VALUES(1)') == UNCONFIRMED
