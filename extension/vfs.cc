@@ -146,8 +146,10 @@ void await_packer(DatabaseFile& db, PackerWait why) noexcept {
     });
 }
 
-bool has_lost_name(DatabaseFile& db) noexcept {
-    return guarded(true, [&] { return db.has_lost_name(); });
+// The gate makes these checks at each lock of the wal-index, but a new file of a group has none.
+// For an empty file, SQLite would delete the WAL of the database that has this name now.
+bool is_outdated(DatabaseFile& db) noexcept {
+    return guarded(true, [&] { return db.has_lost_name() || db.gate.has_outdated_schema(db); });
 }
 
 // In WAL mode SQLite asks for more than a SHARED lock only to delete the WAL. That is refused: the
@@ -168,8 +170,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
         if (level == SQLITE_LOCK_EXCLUSIVE) await_packer(db, PackerWait::closing);
-    } else if (level <= SQLITE_LOCK_RESERVED && db.in_group() && has_lost_name(db)) {
-        // For an empty file, SQLite would delete the WAL of the one that has this name now.
+    } else if (level <= SQLITE_LOCK_RESERVED && db.in_group() && is_outdated(db)) {
         return SQLITE_READONLY_DBMOVED;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
         db.without_wal = guarded(kUnreplicated, [&] { return turn_to_wal(db, real_of(file)); });

@@ -74,12 +74,13 @@ class WalGate {
     // Also reads the role anew. Empty: the connection stays with the block that it has.
     std::optional<Control> open_present_control(DatabaseFile& file);
     volatile void* region() const { return region0_; }
+    // Call before each read. The first call dates the schema that SQLite may parse.
+    bool has_outdated_schema(DatabaseFile& file);
 
   private:
     bool has_own_index(DatabaseFile& file) const;
     bool was_emptied(DatabaseFile& file, sqlite3_file* real);
     bool has_stale_control(DatabaseFile& file);
-    bool has_outdated_schema(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);

@@ -64,3 +64,27 @@ def a_confirmed_first_commit_confirms_no_later_state(lab):
     with contextlib.closing(lab.waiting(NEW, timeout='100ms')) as other:
         assert failure(other, 'INSERT OR IGNORE INTO t VALUES(1)') == UNCONFIRMED
     assert failure(first.execute("PRAGMA tanist_ack_timeout='100ms'"), 'INSERT OR IGNORE INTO t VALUES(1)') == UNCONFIRMED
+
+
+def switch_over(lab, old, new):
+    lab.streams(old), lab.must('switchover', old, '--to', lab.endpoint(new)), lab.streams(new)
+
+
+def lose_first_commit(lab):
+    """Both nodes make the file, with other tables and one schema_version. Returns the maker of the discarded one."""
+    create(A), lab.cluster(), lab.kill('a'), (db := lab.connect(NEW))
+    db.executescript('BEGIN; CREATE TABLE log(v); CREATE TABLE t(v); INSERT INTO t VALUES(0); COMMIT'), lab.fail_over()
+    lab.connect('b/new.db').executescript('BEGIN; CREATE TABLE t(v); CREATE INDEX i ON t(v); INSERT INTO t VALUES(1); COMMIT')
+    lab.start('a'), shows(NEW, 1), switch_over(lab, 'b', 'a')
+    return db
+
+
+@case
+def the_maker_of_a_database_learns_that_its_schema_went_back(lab):
+    (db := lose_first_commit(lab)), lab.program(NEW, 'INSERT INTO t VALUES(2)')
+    assert failure(db, 'DELETE FROM log') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
+def the_maker_of_a_database_shows_no_discarded_commit(lab):
+    assert failure(lose_first_commit(lab), 'SELECT v FROM t') == sqlite3.SQLITE_READONLY_DBMOVED
