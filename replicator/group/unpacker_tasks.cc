@@ -57,13 +57,13 @@ Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCo
 }
 
 // Returns what is known of the file under its new name. Nothing: it was not renamed. A reader's
-// WAL would stay under the old name.
+// WAL would stay under the old name, and SQLite would play back a journal of the new name.
 std::optional<KnownFile> rename_at_rest(const Layout& layout, const Pack::Change& change,
                                         KnownFile known) {
     const std::string from = layout.path_of(change.old_name);
     const std::string to = layout.path_of(change.name);
     if (!is_at_rest(from, known.place) || !make_parents(layout.root(), change.name) ||
-        path_exists(to + "-wal") || !rename_to_new(from, to))
+        path_exists(to + "-wal") || path_exists(to + "-journal") || !rename_to_new(from, to))
         return std::nullopt;
     if (const Result<FileStamp> stamp = stamp_of(to)) known.place.stamp = *stamp;
     note(NoteLevel::info, "database renamed", {{"name", change.name}, {"from", change.old_name}});

@@ -88,3 +88,11 @@ def the_maker_of_a_database_learns_that_its_schema_went_back(lab):
 @case
 def the_maker_of_a_database_shows_no_discarded_commit(lab):
     assert failure(lose_first_commit(lab), 'SELECT v FROM t') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
+def a_replica_renames_no_database_to_the_name_of_a_hot_journal(lab):
+    create(A, 1), lab.cluster(), lab.program(NEW, 'PRAGMA synchronous=OFF; BEGIN; CREATE TABLE t(v)')
+    lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove(NEW), switch_over(lab, 'a', 'b')
+    os.rename('b/x.db', 'b/new.db'), eventually(lambda: os.path.exists(NEW)), switch_over(lab, 'b', 'a')
+    assert not os.path.exists(NEW + '-journal') and values(NEW) == [1]
