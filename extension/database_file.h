@@ -77,7 +77,7 @@ struct DatabaseFile {
     bool active = false;  // set up; the control block is mapped if that was possible
     bool elects = false;  // its group elects the primary: no writes without a lease
     int without_wal = 0;  // result code of a write outside WAL mode: see wal_mode.h
-    // Only in a group. `barred`: SQLite may have kept its EXCLUSIVE lock, so no gate would run.
+    // Outside WAL mode. `barred`: SQLite may have kept its EXCLUSIVE lock, so no gate would run.
     enum class Journal { none, first_transaction, barred } journal = Journal::none;
     int lock_level = 0;  // lock on the database file: SQLITE_LOCK_...
     Role node_role = Role::unknown;

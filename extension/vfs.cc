@@ -202,14 +202,11 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             *static_cast<int*>(argument) = db.in_group() ? 0 : 1;
             return SQLITE_OK;
         case SQLITE_FCNTL_SYNC:
-            if (db.journal != Journal::first_transaction) break;
-            if (const int rc =
-                    guarded(SQLITE_IOERR, [&] { return may_commit_first_transaction(db); });
+            if (const int rc = guarded(
+                    SQLITE_IOERR,
+                    [&] { return check_sync_without_wal(db, real_of(file), argument != nullptr); });
                 rc != SQLITE_OK)
                 return commit_step_ended(db, rc);
-            // With a super-journal, SQLite would ignore that the commit is not confirmed.
-            if (argument != nullptr && db.settings.commit.rule.waits())
-                return commit_step_ended(db, kRuleImpossible);
             break;
         case SQLITE_FCNTL_CHUNK_SIZE:
             if (db.in_group()) break;

@@ -118,12 +118,21 @@ int begin_without_wal(DatabaseFile& file, sqlite3_file* real) {
     return SQLITE_OK;
 }
 
-// A drain takes an empty file for absent, so it does not wait for this writer. But the pages are
-// written by now, and any later drain sees them. A pause ends after the role has changed, so the
-// role is read last.
-int may_commit_first_transaction(DatabaseFile& file) {
+int check_sync_without_wal(DatabaseFile& file, sqlite3_file* real, bool has_super_journal) {
+    using Journal = DatabaseFile::Journal;
+    // A hot journal was played back. In locking_mode=EXCLUSIVE, SQLite keeps its lock afterwards.
+    if (file.journal == Journal::none && file.gate.region() == nullptr &&
+        file.lock_level == SQLITE_LOCK_EXCLUSIVE)
+        file.journal = Journal::barred;
+    // A rollback has emptied the file. If it failed now, its journal would stay hot.
+    if (file.journal != Journal::first_transaction || is_new_in_group(file, real)) return SQLITE_OK;
+    // A drain takes an empty file for absent, so it does not wait for this writer. But the pages
+    // are written by now, and any later drain sees them. A pause ends after the role has changed,
+    // so the role is read last.
     if (file.group_pauses() || !file.may_commit()) return kReadOnlyHere;
-    return file.has_lost_name() ? SQLITE_READONLY_DBMOVED : SQLITE_OK;
+    if (file.has_lost_name()) return SQLITE_READONLY_DBMOVED;
+    // With a super-journal, SQLite would ignore that the commit is not confirmed.
+    return has_super_journal && file.settings.commit.rule.waits() ? kRuleImpossible : SQLITE_OK;
 }
 
 int end_first_transaction(DatabaseFile& file, sqlite3_file* real) {

@@ -27,7 +27,7 @@ void remove_wal(DatabaseFile& file);
 // waits for replicas like any other.
 int begin_without_wal(DatabaseFile& file, sqlite3_file* real);      // takes RESERVED, or refuses
 int end_first_transaction(DatabaseFile& file, sqlite3_file* real);  // in COMMIT_PHASETWO
-// Call when that transaction has written its pages, and can still be rolled back.
-int may_commit_first_transaction(DatabaseFile& file);
+// In SQLITE_FCNTL_SYNC: a commit or a rollback has written its pages. An error undoes the commit.
+int check_sync_without_wal(DatabaseFile& file, sqlite3_file* real, bool has_super_journal);
 
 }  // namespace tanist

@@ -15,7 +15,7 @@ def a_switchover_loses_no_first_commit(lab):
         insert(other, 1), (switchover := beside(lab.tanist, 'switchover', 'a', '--to', 'b'))
         eventually(lambda: failure(other, 'BEGIN IMMEDIATE') or other.execute('COMMIT') and None)
         assert (failure(db, 'COMMIT') or 0) & 0xff == sqlite3.SQLITE_READONLY
-    assert switchover.result()['done'] and not values(NEW) and not lab.saved('a')
+    assert switchover.result()['done'] and not glob.glob('?/new.db-journal') and not values(NEW) and not lab.saved('a')
 
 
 def replace_new_database():
@@ -39,7 +39,7 @@ def a_replaced_empty_file_begins_no_first_transaction(lab):
 @case
 def a_deleted_empty_file_takes_no_first_commit(lab):
     create(A), lab.cluster(), (db := begin_first_transaction(lab)), os.remove(NEW), create('a/later.db'), shows('b/later.db')
-    assert failure(db, 'COMMIT') == sqlite3.SQLITE_READONLY_DBMOVED
+    assert failure(db, 'COMMIT') == sqlite3.SQLITE_READONLY_DBMOVED and not os.path.exists(NEW + '-journal')
 
 
 @case
@@ -96,3 +96,25 @@ def a_replica_renames_no_database_to_the_name_of_a_hot_journal(lab):
     lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove(NEW), switch_over(lab, 'a', 'b')
     os.rename('b/x.db', 'b/new.db'), eventually(lambda: os.path.exists(NEW)), switch_over(lab, 'b', 'a')
     assert not os.path.exists(NEW + '-journal') and values(NEW) == [1]
+
+
+def kill_in_first_commit(lab):
+    """A backup of a WAL database into a new file. The program dies at its third page."""
+    create('source', 1), subprocess.run([sys.executable, '-c', f"""if 1:
+        import resource, signal, sqlite3
+        (loader := sqlite3.connect(':memory:')).enable_load_extension(True), loader.load_extension('{lab.build}/tanist.so')
+        (source := sqlite3.connect('source')).execute('SELECT * FROM t').fetchall(), (new := sqlite3.connect('{NEW}'))
+        signal.signal(signal.SIGXFSZ, signal.SIG_DFL), resource.setrlimit(resource.RLIMIT_FSIZE, (8192, 8192)), source.backup(new)"""])
+    assert os.path.exists(NEW + '-journal') and os.path.getsize(NEW)
+
+
+@case
+def a_hot_journal_opens_no_gate_in_exclusive_mode(lab):
+    create(A), lab.cluster(), lab.kill('a'), kill_in_first_commit(lab), (db := lab.connect(':memory:')).execute('PRAGMA locking_mode=EXCLUSIVE')
+    assert failure(db, f"ATTACH '{NEW}' AS new") or failure(db, 'CREATE TABLE new.t(v)')
+
+
+@case
+def a_hot_journal_of_a_first_commit_is_played_back(lab):
+    create(A), lab.cluster(), lab.kill('a'), kill_in_first_commit(lab), lab.connect(NEW).execute('CREATE TABLE t AS SELECT 2 AS v')
+    lab.start('a'), shows('b/new.db', 2)
