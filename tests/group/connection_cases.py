@@ -17,6 +17,13 @@ def an_attached_file_with_vfs_tanist_is_refused_unless_it_is_set_up(lab):
     assert failure(lab.connect(':memory:'), "ATTACH 'file:x.db?vfs=tanist' AS x")
 
 
+@case
+def the_environment_replicates_no_attached_file_so_its_ack_is_refused(lab):
+    create('x.db')
+    with unittest.mock.patch.dict(os.environ, TANIST_REPLICAS=lab.endpoint('b')):
+        assert failure(db := lab.connect(':memory:'), "ATTACH 'file:x.db?ack=durable:1' AS x") and not failure(db, "ATTACH 'x.db' AS x")
+
+
 def raise_ack_after_the_service(lab, settings):
     insert(db := lab.connect(A), 1), shows(B, 1), lab.kill('b'), lab.stop('a')
     pathlib.Path(settings).write_text('ack = "durable:1"\nack_timeout = "100ms"\n')
@@ -57,6 +64,7 @@ def an_open_connection_drops_a_withdrawn_rule_while_no_engine_runs(lab):
 def an_open_by_a_hard_link_takes_no_mark_from_a_replica(lab):
     create(A, 1), lab.cluster(), lab.stop('b'), os.link(B, 'link.db')
     assert 'readonly' in why_not_opened(lab, 'link.db') and is_read_only(B)
+    assert 'marked read-only' in why_not_opened(lab, 'file:link.db?replicas=' + lab.endpoint('c'))
 
 
 @case

@@ -32,6 +32,12 @@ def a_moved_replica_keeps_its_settings(lab):
     shutil.rmtree('c/x.db-tanist'), lab.serve('b', '--db', 'c/x.db')
 
 
+@case
+def a_moved_replica_keeps_the_encryption_that_it_remembers(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), start(lab, 'b', *SEALED), lab.stop('b')
+    assert 'would lack its settings' in move_replica(lab)
+
+
 def hold_before_first_sync(lab, primary, replica, state, start_replica):
     lab.stop('b'), lab.must('members', 'remove', primary, 'b'), shutil.rmtree(state), lab.connect(A).execute('DELETE FROM t')
     start_replica(), lab.must('hold', replica), lab.add(primary, 'b'), eventually(lambda: 'holds this replica' in lab.problems(replica))
