@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <utility>
 
 #include "tests/crash/journal.h"
 
@@ -155,19 +156,31 @@ void Disk::change_file(const JournalEntry& entry, const std::string& name,
     }
 }
 
-// The kernel writes whole pages, and the sizes with them; the rest of the file stays as it is.
+// The kernel writes whole pages, and the sizes with them; the rest of the file stays as it is. A
+// write may lie on both sides of a border. Its outer parts keep their place among the other writes.
 void Disk::write_durably(File& file, uint64_t offset, const Content& bytes) {
     const uint64_t first = offset / kPageCacheBytes * kPageCacheBytes;
-    const uint64_t end = offset + bytes.size() + kPageCacheBytes - 1;
+    const uint64_t last =
+        (offset + bytes.size() + kPageCacheBytes - 1) / kPageCacheBytes * kPageCacheBytes;
     std::vector<Pending> left;
-    for (Pending& pending : file.pending) {
-        const bool beside = pending.offset + pending.bytes.size() <= first ||
-                            pending.offset >= end / kPageCacheBytes * kPageCacheBytes;
-        if (pending.kind == Pending::Kind::write && beside) {
-            left.push_back(std::move(pending));
-        } else {
-            apply(pending, file.platter);
+    for (const Pending& pending : file.pending) {
+        if (pending.kind == Pending::Kind::resize) {
+            for (const Pending& earlier : std::exchange(left, {})) apply(earlier, file.platter);
         }
+        if (pending.kind != Pending::Kind::write) {
+            apply(pending, file.platter);
+            continue;
+        }
+        const uint64_t end = pending.offset + pending.bytes.size();
+        const auto part = [&](uint64_t from, uint64_t to) {
+            const uint8_t* begin = pending.bytes.data() + (from - pending.offset);
+            return Pending{Pending::Kind::write, from, Content(begin, begin + (to - from))};
+        };
+        const uint64_t from = std::clamp(first, pending.offset, end);
+        const uint64_t to = std::clamp(last, pending.offset, end);
+        if (pending.offset < from) left.push_back(part(pending.offset, from));
+        if (from < to) apply(part(from, to), file.platter);
+        if (to < end) left.push_back(part(to, end));
     }
     file.pending = std::move(left);
     put(file.platter, offset, bytes.data(), bytes.size());

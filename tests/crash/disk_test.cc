@@ -166,6 +166,21 @@ TEST_CASE("crash layer: after a cut nothing is written any more, by nobody") {
     CHECK(probe.content("f")->find_first_of("23") == std::string::npos);
 }
 
+TEST_CASE("crash disk: a durable write of one page reorders no writes to another") {
+    const auto entry = [](Op op, uint64_t offset, const std::string& name,
+                          const std::string& data) {
+        const JournalEntry head{op, static_cast<uint32_t>(name.size()), 1, offset, data.size()};
+        return std::string(reinterpret_cast<const char*>(&head), sizeof head) + name + data;
+    };
+    Disk disk;
+    REQUIRE(disk.replay(entry(Op::create, 0, "f", "") + entry(Op::sync_names, 0, "", "") +
+                        entry(Op::write, 4096, "", "old") + entry(Op::write, 4095, "", " new") +
+                        entry(Op::write_durably, 0, "", "x") + entry(Op::sync, 0, "", "")) == "");
+    testing::Dice dice(1);
+    Stakes stakes;
+    CHECK(disk.cut(dice, stakes).at("f").back() == 'w');
+}
+
 TEST_CASE("crash layer: a machine that starts again has another boot id") {
     Probe probe;
     const std::string before = *probe.content("../machine/boot_id");
