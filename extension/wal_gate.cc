@@ -353,6 +353,7 @@ int WalGate::take_checkpoint(DatabaseFile& file, sqlite3_file* real) {
     const bool is_among_writers = drain_.is_among_writers(), is_drain_due = drain_.is_due();
     drain_.forget_commit();
     waits_for_mark_ns_ = 0;
+    if (!file.in_group() && file.has_lost_name()) return SQLITE_READONLY_DBMOVED;
     if (region0_ == nullptr || !file.active || file.role() != Role::primary)
         return real_lock(real, kLockCheckpoint, 1, kTake);
     const uint32_t behind = word(kMaxFrameAt) - word(kBackfilledAt);

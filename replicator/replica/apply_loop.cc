@@ -247,6 +247,9 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     unpacker_.reset();
     applier_.reset();
     if (!exists) follow_file({});
+    // A checkpoint of such a reader would copy frames into the former file, and count them as done.
+    if (const Result<FileStat> found = stat_path(shared_.layout.db))
+        must_replace_ |= file_.is_open() && found->id() != file_.id() && file_.others();
     if (Status anew = begin_anew(happened); !anew) {
         shared_.control.set_problem(Topic::database, anew.error().message);
     } else if (exists && !wal_is_lost_ && !intent_.fsync_failed()) {
@@ -257,7 +260,7 @@ void ApplyLoop::give_up_database(const std::string& happened) {
 
 // Nothing on the disk says so, and a restart tries the file again.
 void ApplyLoop::replace_unreadable_file(const Error& cause) {
-    has_bad_block_ = true;
+    must_replace_ = true;
     shared_.control.set_problem(
         Topic::database,
         cause.message +
@@ -400,7 +403,7 @@ void ApplyLoop::maintain(bool idle) {
     const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
     if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
     const bool rereads = bad_blocks_.is_failing(kCheckpoint);  // only settle() is sure to do that
-    if (has_bad_block_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
+    if (must_replace_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
     maintained_at_ = now;
     // Most turns of maintain() touch no disk, so their success ends no problem.
     const bool settles =

@@ -117,7 +117,7 @@ class ApplyLoop {
     uint64_t publications_ = 0;     // calls of publish_applied()
     int tries_with_loss_ = 0;       // repairs in a row that missed a frame
     BadBlocks bad_blocks_;
-    bool has_bad_block_ = false;  // the next sync replaces the file
+    bool must_replace_ = false;  // the next sync replaces the file
     int asks_in_flight_ = 0;
     uint64_t sync_number_ = 0;  // of the last SyncBegan
     std::optional<SyncEnd> end_;

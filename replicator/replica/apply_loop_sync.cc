@@ -106,7 +106,8 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form, outdate);
-    const bool replaces = intent_.fsync_failed() || has_bad_block_;
+    must_replace_ |= file_.is_open() && file_.is_index_of_former_file(shared_.layout.db);
+    const bool replaces = intent_.fsync_failed() || must_replace_;
     Status begun = sink_->begin(command.begin,
                                 applier_ && !replaces ? &applier_->handle() : nullptr, replaces);
     if (!begun) return sync_failed(begun.error());
@@ -303,7 +304,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     syncing_ = false;
     stuck_ = false;
     bad_blocks_ = {};
-    has_bad_block_ = false;
+    must_replace_ = false;
     shared_.damaged.store(false);
     shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);

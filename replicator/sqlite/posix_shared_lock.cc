@@ -196,6 +196,16 @@ std::optional<int> SharedLock::user_by_another_name(const std::string& path) con
     return user.l_pid;
 }
 
+// A connection locks the database before the wal-index, and releases it afterwards.
+bool SharedLock::is_index_of_former_file(const std::string& path) const {
+    const Result<SharedLock> index = open(path + "-shm");
+    const auto is_in_use = [&] {
+        struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);
+        return ::fcntl(index->fd_, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    };
+    return index && is_in_use() && !others() && is_in_use();
+}
+
 void SharedLock::show_engine() {
     struct flock lock = lock_of(F_RDLCK, kEngineByte, 1);
     ::fcntl(fd_, F_OFD_SETLK, &lock);

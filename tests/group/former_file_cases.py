@@ -1,0 +1,40 @@
+"""A reader keeps a file of a single database's replica that has lost its name."""
+import shutil
+import signal
+
+from groups import *
+from sync_cases import A, B, set_up, start
+
+
+def seen_by_another_program(path):
+    return subprocess.run(['sqlite3', path, '.timeout 5000', 'SELECT group_concat(v) FROM t'], capture_output=True, text=True).stdout.strip()
+
+
+def checkpoint_former_file(lab, move):
+    """The reader has no extension."""
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2)
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), move(), eventually(lambda: 'former one' in lab.must('status', B)['notice'])
+        eventually(lambda: seen_by_another_program(B) == '1,2'), insert(db, 3), failure(reader, 'PRAGMA wal_checkpoint')
+    assert seen_by_another_program(B) == '1,2,3'
+
+
+@case
+def a_checkpoint_of_a_former_file_takes_no_commit_from_a_replica(lab):
+    checkpoint_former_file(lab, lambda: os.rename('backup', B))
+
+
+@case
+def a_file_that_was_replaced_under_a_reader_without_a_daemon_shares_no_wal_index(lab):
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2)
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), lab.stop('b'), os.rename('backup', B), start(lab, 'b'), insert(db, 3), insert(db, 4)
+        failure(reader, 'PRAGMA wal_checkpoint')
+    assert seen_by_another_program(B) == '1,2,3,4'
+
+
+@case
+def a_connection_to_a_former_file_makes_no_checkpoint(lab):
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), (reader := lab.connect(B)).execute('SELECT * FROM t').fetchall(), os.rename('backup', B)
+    eventually(lambda: failure(reader, 'SELECT * FROM t'))
+    assert failure(reader, 'PRAGMA wal_checkpoint') == sqlite3.SQLITE_READONLY_DBMOVED
