@@ -146,10 +146,16 @@ void await_packer(DatabaseFile& db, PackerWait why) noexcept {
     });
 }
 
-// The gate makes these checks at each lock of the wal-index, but a new file of a group has none.
-// For an empty file, SQLite would delete the WAL of the database that has this name now.
-bool is_outdated(DatabaseFile& db) noexcept {
-    return guarded(true, [&] { return db.has_lost_name() || db.gate.has_outdated_schema(db); });
+// The gate makes these checks at each lock of the wal-index, but a new file has none. For an empty
+// file, SQLite would delete the WAL of the database that has this name now.
+bool is_outdated(DatabaseFile& db, sqlite3_file* real) noexcept {
+    return guarded(true, [&] {
+        if (db.in_group()) return db.has_lost_name() || db.gate.has_outdated_schema(db);
+        sqlite3_int64 bytes = 0;
+        if (real->pMethods->xFileSize(real, &bytes) != SQLITE_OK || bytes != 0) return false;
+        const Result<FileStat> found = stat_path(db.opened_as);
+        return found && found->id() != db.id;
+    });
 }
 
 // In WAL mode SQLite asks for more than a SHARED lock only to delete the WAL. That is refused: the
@@ -170,7 +176,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
         if (level == SQLITE_LOCK_EXCLUSIVE) await_packer(db, PackerWait::closing);
-    } else if (level <= SQLITE_LOCK_RESERVED && db.in_group() && is_outdated(db)) {
+    } else if (level <= SQLITE_LOCK_RESERVED && is_outdated(db, real_of(file))) {
         return SQLITE_READONLY_DBMOVED;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
         db.without_wal = guarded(kUnreplicated, [&] { return turn_to_wal(db, real_of(file)); });

@@ -214,7 +214,7 @@ std::vector<uint32_t> Staging::list(uint32_t last) const {
 }
 
 // Pages on another file system than the database cannot be renamed, so they are copied too.
-Status Staging::become_database(uint32_t db_pages, const Announce& announce) {
+Status Staging::become_database(uint32_t db_pages, bool is_first, const Announce& announce) {
     const bool copies =
         form_.sealed() || !TANIST_TRY(can_rename_between(directory_, directory_of(db_path_)));
     if (copies) {
@@ -240,7 +240,9 @@ Status Staging::become_database(uint32_t db_pages, const Announce& announce) {
     TANIST_TRY(remove_path(db_path_ + "-shm"));
     TANIST_TRY(remove_path(db_path_ + "-journal"));
     TANIST_TRY(sync_directory(directory_of(db_path_)));
-    TANIST_TRY(rename_path(ready, db_path_));
+    // A reader's open makes an empty file. If that lost its name, SQLite would take the WAL of the
+    // new one for a leftover, and delete it. So the next sync writes into that file.
+    TANIST_TRY(is_first ? rename_to_new(ready, db_path_) : rename_path(ready, db_path_));
     published_ = std::move(opened);
     TANIST_TRY(sync_directory(directory_of(db_path_)));
     return remove();

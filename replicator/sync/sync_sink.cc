@@ -145,6 +145,7 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool repla
         }
     }
     replaces_ = !current_;
+    was_missing_ = !TANIST_TRY(is_there(db_path_));
     if (replaces_) old_copy_.reset();
     if (current_) version_ = TANIST_TRY(read_version());
     in_place_ = 0;
@@ -410,7 +411,7 @@ Status SyncSink::stage_rest(LogPages& records) {
 
 Status SyncSink::replace_database(InstallPlan plan, IntentFile& intent) {
     TANIST_TRY(intent.write({.target = plan.end, .syncing = true}, true));
-    TANIST_TRY(staging_.become_database(plan.db_pages, [&](const FileStat& file) {
+    TANIST_TRY(staging_.become_database(plan.db_pages, was_missing_, [&](const FileStat& file) {
         new_file_ = file;
         plan.digest = digest_of_file(file);
         return write_install_plan(directory_, plan);

@@ -125,6 +125,7 @@ class SyncSink {
     std::optional<PageReader> current_;       // of the database that is updated
     Version version_;                         // of that database at begin()
     uint32_t in_place_ = 0;                   // the digest of its pages that were found equal
+    bool was_missing_ = false;                // the database, at begin()
     bool replaces_ = false;  // the staged pages become the database; else they are written into it
     std::optional<FileStat> new_file_;
     uint32_t next_page_ = 1;

@@ -38,3 +38,20 @@ def a_connection_to_a_former_file_makes_no_checkpoint(lab):
     create(A, 1), shutil.copy(A, 'backup'), set_up(lab), (reader := lab.connect(B)).execute('SELECT * FROM t').fetchall(), os.rename('backup', B)
     eventually(lambda: failure(reader, 'SELECT * FROM t'))
     assert failure(reader, 'PRAGMA wal_checkpoint') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
+def a_reader_that_opens_during_the_first_sync_gets_the_database(lab):
+    create(A, 1), lab.must('init', A), os.symlink('pages', 'stop')
+    with lab.failing_disk(SYNCS_STOP='stop'):
+        start(lab, 'b')
+    lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen'))
+    with stock(B) as reader:
+        os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT), insert(lab.waiting(A, 'applied:1'), 2)
+        assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'
+
+
+@case
+def a_connection_to_a_replaced_empty_replica_deletes_no_wal(lab):
+    start(lab, 'b'), (early := lab.connect(f'file:{B}')), create('b/new', 1), os.rename('b/new', B), pathlib.Path(B + '-wal').write_text('x')
+    assert failure(early, 'SELECT * FROM t') == sqlite3.SQLITE_READONLY_DBMOVED and os.path.exists(B + '-wal')
