@@ -109,6 +109,7 @@ class CommitWait {
     }
 
     bool has_waited() const { return marked_; }
+    void forget_waited() { marked_ = false; }
     LastCommit last() const { return writing_ ? LastCommit::open : last_; }
 
     // Call before PRAGMA synchronous changes the level.

@@ -285,9 +285,7 @@ void DatabaseFile::follow_control() {
     std::optional<Control> present = gate.open_present_control(*this);
     if (!present) return;
     elects = elects || (control && control->lease_deadline_ns.load() != 0);
-    control = std::move(*present);
-    wake_pipe = {};
-    in_place_at.reset();
+    take_control(std::move(*present));
     forget_absent_engine(*control, layout.ship_lock());
     prefer_rule_of_files(*this);
 }
@@ -298,7 +296,16 @@ void DatabaseFile::open_control_to_read() {
     control_checked_ns = now_ns;
     if (gate.keeps_control(*this)) return;
     const ActingAsOwner owner(layout.db);
-    if (auto found = Control::open(layout.control(), false, false)) control = std::move(*found);
+    if (auto found = Control::open(layout.control(), false, false)) take_control(std::move(*found));
+}
+
+// The counters of another block may be equal by chance, and the directory may be new, too.
+void DatabaseFile::take_control(Control next) {
+    control = std::move(next);
+    wake_pipe = {};
+    in_place_at.reset();
+    outdated_rule.reset();
+    commits.forget_waited();
 }
 
 // A running engine knows its members. Without one, the members file counts.

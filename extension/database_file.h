@@ -125,6 +125,8 @@ struct DatabaseFile {
     void follow_control();
     // A read-only or attached database is not active, but must learn of a new schema or file, too.
     void open_control_to_read();
+    // Forgets what this connection knew by its former control block.
+    void take_control(Control next);
     // Without a control block, takes role, voters and rule from the files. Call it for each write.
     void follow_files();
     // Takes over the engine's settings for commits, except those that this connection chose itself.

@@ -1,4 +1,6 @@
 """A connection obeys what counts now, by whatever name, user and URI it was opened."""
+import shutil
+
 from groups import *
 from sync_cases import A, B, set_up, start
 
@@ -58,6 +60,20 @@ def an_open_connection_drops_a_withdrawn_rule_when_the_service_is_back(lab):
 @case
 def an_open_connection_drops_a_withdrawn_rule_while_no_engine_runs(lab):
     (db := degrade_during_outage(lab)), eventually(lambda: db.execute('PRAGMA tanist_on_timeout').fetchone() == ('fail',))
+
+
+@case
+def an_open_connection_drops_a_withdrawn_rule_with_a_new_control_block(lab):
+    (db := degrade_during_outage(lab)), os.remove(A + '-tanist/control'), start(lab, 'a')
+    eventually(lambda: failure(db, 'SELECT * FROM t') or db.execute('PRAGMA tanist_on_timeout').fetchone() == ('fail',))
+
+
+@case
+def an_open_connection_notes_again_that_commits_wait_after_its_node_has_joined_anew(lab):
+    create(A, 1), set_up(lab), insert(db := lab.waiting(A), 2), eventually(lambda: 'error' not in lab.tanist('switchover', A))
+    lab.stop('a'), shutil.rmtree(A + '-tanist'), start(lab, 'a', '--replace'), lab.must('members', 'remove', B, lab.endpoint('a')), lab.add(B, 'a')
+    eventually(lambda: 'error' not in lab.tanist('switchover', B)), insert(db, 3)
+    assert os.path.exists(A + '-tanist/waited')
 
 
 @case

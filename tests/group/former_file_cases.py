@@ -55,3 +55,10 @@ def a_reader_that_opens_during_the_first_sync_gets_the_database(lab):
 def a_connection_to_a_replaced_empty_replica_deletes_no_wal(lab):
     start(lab, 'b'), (early := lab.connect(f'file:{B}')), create('b/new', 1), os.rename('b/new', B), pathlib.Path(B + '-wal').write_text('x')
     assert failure(early, 'SELECT * FROM t') == sqlite3.SQLITE_READONLY_DBMOVED and os.path.exists(B + '-wal')
+
+
+@case
+def a_read_only_connection_learns_that_its_replica_was_made_anew(lab):
+    create(A, 1), set_up(lab), (reader := lab.connect(f'file:{B}?mode=ro')).execute('SELECT * FROM t').fetchall()
+    lab.stop('b'), shutil.rmtree('b'), start(lab, 'b'), lab.must('members', 'remove', A, 'b'), lab.add(A, 'b'), shows(B, 1)
+    eventually(lambda: failure(reader, 'SELECT * FROM t') == sqlite3.SQLITE_READONLY_DBMOVED)
