@@ -304,9 +304,11 @@ TEST_CASE_FIXTURE(Machine, "trust: a copied replica obeys no settings that came 
     fs::create_directory(dir.path("copy"));
     REQUIRE(shell(dir, "cp -r r.db-tanist copy").code == 0);
     const Outcome asked = shell(dir, kTanistd + " --db copy/r.db");
-    CHECK(asked.code == 2);
-    CHECK_MESSAGE(asked.says("neither primary nor replica yet"), asked.text);
-    CHECK(fs::exists(dir.path("copy/r.db-tanist-copied/tanist.toml")));
+    CHECK(asked.code == 3);
+    CHECK_MESSAGE(asked.says("a new replica would lack its settings"), asked.text);
+    fs::remove(dir.path("copy/r.db-tanist/tanist.toml"));
+    CHECK(shell(dir, kTanistd + " --db copy/r.db").says("neither primary nor replica yet"));
+    CHECK(fs::exists(dir.path("copy/r.db-tanist-copied/node")));
 }
 
 // The files of the victim's own database would serve the other user's, whose content would go to
