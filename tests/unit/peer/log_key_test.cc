@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "replicator/os/file.h"
-#include "tests/support/temp_dir.h"
 #include "replicator/peer/local/log_options.h"
+#include "tests/support/temp_dir.h"
 
 namespace tanist {
 namespace {
