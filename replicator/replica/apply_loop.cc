@@ -91,6 +91,8 @@ Status ApplyLoop::open(std::string* sync_reason) {
                        shared_.layout.directory + " and the database to start anew");
     reader_ = shared_.log->reader();
     intent_.set_database(shared_.layout.db);
+    changed_without_daemon_ =
+        last->syncing || TANIST_TRY(stat_if_there(shared_.layout.db)).inode != last->inode;
     RecentPages recent(shared_.layout.recent_pages());
     if (Status same = last->syncing ? ok_status() : compare_with_note(*last, &recent); !same)
         TANIST_TRY(intent_.fsync_failed() && same.error().code == Errc::io ? begin_anew(kLostPages)
@@ -247,9 +249,6 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     unpacker_.reset();
     applier_.reset();
     if (!exists) follow_file({});
-    // A checkpoint of such a reader would copy frames into the former file, and count them as done.
-    if (const Result<FileStat> found = stat_path(shared_.layout.db))
-        must_replace_ |= file_.is_open() && found->id() != file_.id() && file_.others();
     if (Status anew = begin_anew(happened); !anew) {
         shared_.control.set_problem(Topic::database, anew.error().message);
     } else if (exists && !wal_is_lost_ && !intent_.fsync_failed()) {
@@ -260,7 +259,7 @@ void ApplyLoop::give_up_database(const std::string& happened) {
 
 // Nothing on the disk says so, and a restart tries the file again.
 void ApplyLoop::replace_unreadable_file(const Error& cause) {
-    must_replace_ = true;
+    has_bad_block_ = true;
     shared_.control.set_problem(
         Topic::database,
         cause.message +
@@ -289,8 +288,22 @@ void ApplyLoop::maintain_former_readers() {
 // would keep the space that its sync needs.
 void ApplyLoop::follow_file(SharedLock next) {
     SharedLock former = std::exchange(file_, std::move(next));
-    if (former.is_open() && former.others()) former_file_ = std::move(former);
+    if (former.is_open() && former.others()) {
+        former_file_ = std::move(former);
+        former_wal_inodes_ = wal_inodes_;
+    }
     shared_.control->file_changes.fetch_add(1);
+}
+
+// A checkpoint of such a reader would copy frames into its own file, and count them as done.
+bool ApplyLoop::shares_wal_with_former_file() const {
+    const std::string& db = shared_.layout.db;
+    if (changed_without_daemon_ && file_.is_open() && file_.is_index_used_without_file(db))
+        return true;
+    const Result<FileStat> file = stat_path(db);
+    const auto inodes = wal_inodes(db);
+    return former_file_.is_open() && former_file_.others() && file &&
+           file->id() != former_file_.id() && inodes && *inodes == former_wal_inodes_;
 }
 
 Result<std::string> ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
@@ -403,7 +416,7 @@ void ApplyLoop::maintain(bool idle) {
     const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
     if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
     const bool rereads = bad_blocks_.is_failing(kCheckpoint);  // only settle() is sure to do that
-    if (must_replace_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
+    if (has_bad_block_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
     maintained_at_ = now;
     // Most turns of maintain() touch no disk, so their success ends no problem.
     const bool settles =

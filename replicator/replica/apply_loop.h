@@ -53,6 +53,7 @@ class ApplyLoop {
     Lsn due();
     Nanos patience_for_readers() const;
     bool waits_for_readers();
+    bool shares_wal_with_former_file() const;
     void ask_more();
     Result<std::string> copy_former_state(bool is_delayed);
     void save_former_state();
@@ -90,11 +91,13 @@ class ApplyLoop {
     std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;
-    std::string not_ours_;      // why only a sync can continue: the database is another one
-    FileStat database_;         // as of the last check
-    WalInodes wal_inodes_{};    // of the applier's -wal and -shm
-    bool wal_is_lost_ = false;  // they were removed, and no sync has begun since
-    SharedLock file_;           // of the applier; it shows readers, and is never taken
+    std::string not_ours_;           // why only a sync can continue: the database is another one
+    FileStat database_;              // as of the last check
+    WalInodes wal_inodes_{};         // of the applier's -wal and -shm
+    WalInodes former_wal_inodes_{};  // when former_file_ left the path
+    bool changed_without_daemon_ = false;  // the file may be another one; until the next install
+    bool wal_is_lost_ = false;             // they were removed, and no sync has begun since
+    SharedLock file_;                      // of the applier; it shows readers, and is never taken
     OutsideWrites outside_{shared_.control};
     SharedLock former_file_;  // was replaced, and has readers
     LogPoint rests_at_;
@@ -117,7 +120,7 @@ class ApplyLoop {
     uint64_t publications_ = 0;     // calls of publish_applied()
     int tries_with_loss_ = 0;       // repairs in a row that missed a frame
     BadBlocks bad_blocks_;
-    bool must_replace_ = false;  // the next sync replaces the file
+    bool has_bad_block_ = false;  // the next sync replaces the file
     int asks_in_flight_ = 0;
     uint64_t sync_number_ = 0;  // of the last SyncBegan
     std::optional<SyncEnd> end_;

@@ -106,8 +106,7 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form, outdate);
-    must_replace_ |= file_.is_open() && file_.is_index_of_former_file(shared_.layout.db);
-    const bool replaces = intent_.fsync_failed() || must_replace_;
+    const bool replaces = intent_.fsync_failed() || has_bad_block_ || shares_wal_with_former_file();
     Status begun = sink_->begin(command.begin,
                                 applier_ && !replaces ? &applier_->handle() : nullptr, replaces);
     if (!begun) return sync_failed(begun.error());
@@ -304,7 +303,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     syncing_ = false;
     stuck_ = false;
     bad_blocks_ = {};
-    must_replace_ = false;
+    has_bad_block_ = changed_without_daemon_ = false;
     shared_.damaged.store(false);
     shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);

@@ -197,7 +197,7 @@ std::optional<int> SharedLock::user_by_another_name(const std::string& path) con
 }
 
 // A connection locks the database before the wal-index, and releases it afterwards.
-bool SharedLock::is_index_of_former_file(const std::string& path) const {
+bool SharedLock::is_index_used_without_file(const std::string& path) const {
     const Result<SharedLock> index = open(path + "-shm");
     const auto is_in_use = [&] {
         struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);

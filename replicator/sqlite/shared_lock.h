@@ -52,9 +52,9 @@ class SharedLock {
     // They then do not use the wal-index of `path`. Nor does a program that is just opening the
     // database, but that counts only if the file may have another name for it.
     std::optional<int> user_by_another_name(const std::string& path) const;
-    // True if another process uses the wal-index of `path`, and none has this file open. That one
-    // then has a file that has lost the name.
-    bool is_index_of_former_file(const std::string& path) const;
+    // True if another process uses the wal-index of `path`, and none has a lock on this file. That
+    // process has a former file, or has dropped its lock by closing another descriptor.
+    bool is_index_used_without_file(const std::string& path) const;
     // Shows is_served_by_another_name() that an engine serves the file, until this object ends.
     void show_engine();
     bool is_in_wal_mode() const;  // by the file's header

@@ -25,6 +25,30 @@ def a_checkpoint_of_a_former_file_takes_no_commit_from_a_replica(lab):
 
 
 @case
+def a_file_that_comes_after_a_removal_shares_no_wal_index(lab):
+    def restore():
+        lab.stop('a'), os.remove(B), eventually(lambda: 'was removed' in lab.problems(B)), shutil.copy('backup', B), start(lab, 'a')
+    checkpoint_former_file(lab, restore)
+
+
+@case
+def a_replaced_file_stays_if_its_readers_have_restarted_before_the_sync(lab):
+    create(A, 1), shutil.copy(A, 'backup'), run(A, 'INSERT INTO t VALUES(2)'), set_up(lab), lab.stop('a')
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), os.rename('backup', B), eventually(lambda: 'former one' in lab.must('status', B)['notice'])
+    (inode := os.stat(B).st_ino), start(lab, 'a'), shows(B, 1, 2)
+    assert os.stat(B).st_ino == inode
+
+
+@case
+def a_reader_that_has_dropped_its_lock_keeps_its_file_in_a_sync(lab):
+    create(A, 1), set_up(lab)
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), open(B).close(), lab.must('resync', A, 'b'), insert(lab.waiting(A, 'applied:1'), 2)
+        assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)]
+
+
+@case
 def a_file_that_was_replaced_under_a_reader_without_a_daemon_shares_no_wal_index(lab):
     create(A, 1), shutil.copy(A, 'backup'), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2)
     with stock(B) as reader:
