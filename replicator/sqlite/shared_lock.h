@@ -24,6 +24,7 @@ namespace tanist {
 // True if any process, including this one, has the file open for writing. False also if the file
 // system cannot tell.
 bool is_open_for_writing(int read_only_fd);
+bool is_open_elsewhere(int read_only_fd);  // the same, but for reading, too
 
 // True if the file at `path` is a mount point or has hard links.
 bool may_have_other_name(const std::string& path);

@@ -29,6 +29,19 @@ Bytes encode_meta(uint32_t page_bytes, const StagedForm& form) {
     return bytes;
 }
 
+// A reader's open makes an empty file. If that lost its name, SQLite would take the WAL of the new
+// file for a leftover, and delete it. The next sync finds the file, and writes through its WAL.
+Status refuse_open_file(const std::string& db, uint64_t bytes) {
+    const Result<File> file = File::open_unchecked(db, File::Mode::read);
+    if (!file || !is_open_elsewhere(file->fd())) return ok_status();
+    const std::string cause = "a program has opened " + db + " during its first sync";
+    if (const Result<uint64_t> room = free_bytes(directory_of(db)); room && *room / 3 < bytes) {
+        return Error{Errc::no_space,
+                     cause + "; end that program, or make room for " + size_text(3 * bytes)};
+    }
+    return refused(cause + ", so the sync begins again with the pages that have come");
+}
+
 }  // namespace
 
 Status Staging::begin(uint32_t page_bytes, uint32_t db_pages, bool for_install) {
@@ -215,6 +228,11 @@ std::vector<uint32_t> Staging::list(uint32_t last) const {
 
 // Pages on another file system than the database cannot be renamed, so they are copied too.
 Status Staging::become_database(uint32_t db_pages, bool is_first, const Announce& announce) {
+    const auto check_path = [&] {
+        return is_first ? refuse_open_file(db_path_, uint64_t{db_pages} * page_bytes_)
+                        : ok_status();
+    };
+    TANIST_TRY(check_path());  // each retry would write the copy first
     const bool copies =
         form_.sealed() || !TANIST_TRY(can_rename_between(directory_, directory_of(db_path_)));
     if (copies) {
@@ -240,9 +258,11 @@ Status Staging::become_database(uint32_t db_pages, bool is_first, const Announce
     TANIST_TRY(remove_path(db_path_ + "-shm"));
     TANIST_TRY(remove_path(db_path_ + "-journal"));
     TANIST_TRY(sync_directory(directory_of(db_path_)));
-    // A reader's open makes an empty file. If that lost its name, SQLite would take the WAL of the
-    // new one for a leftover, and delete it. So the next sync writes into that file.
-    TANIST_TRY(is_first ? rename_to_new(ready, db_path_) : rename_path(ready, db_path_));
+    if (Status free = check_path(); !free) {
+        if (copies) static_cast<void>(remove_path(ready));
+        return free;
+    }
+    TANIST_TRY(rename_path(ready, db_path_));
     published_ = std::move(opened);
     TANIST_TRY(sync_directory(directory_of(db_path_)));
     return remove();

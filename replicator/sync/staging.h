@@ -50,7 +50,7 @@ class Staging {
     // renamed. Sealed pages, and pages on another file system, are first copied beside the
     // database, so for a while both exist. After an error they are still staged. `announce` gets
     // the finished file before any program can reach it. Its inode and mtime are durable then.
-    // refused: `is_first` is set, and a file has appeared at the database's path.
+    // refused, no_space: `is_first` is set, and a program has a file at the path open by now.
     using Announce = std::function<Status(const FileStat&)>;
     Status become_database(uint32_t db_pages, bool is_first, const Announce& announce);
     // The file that has reached the database's path, also after an error. Not open: there is none.

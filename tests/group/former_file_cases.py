@@ -64,15 +64,30 @@ def a_connection_to_a_former_file_makes_no_checkpoint(lab):
     assert failure(reader, 'PRAGMA wal_checkpoint') == sqlite3.SQLITE_READONLY_DBMOVED
 
 
-@case
-def a_reader_that_opens_during_the_first_sync_gets_the_database(lab):
-    create(A, 1), lab.must('init', A), os.symlink('pages', 'stop')
+@contextlib.contextmanager
+def during_first_sync(lab, megabytes=0):
+    create(A, 1, megabytes=megabytes), lab.must('init', A), os.symlink('pages', 'stop')
     with lab.failing_disk(SYNCS_STOP='stop'):
         start(lab, 'b')
     lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen'))
-    with stock(B) as reader:
-        os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT), insert(lab.waiting(A, 'applied:1'), 2)
-        assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'
+    yield
+    os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
+
+
+@case
+def a_reader_that_opens_during_the_first_sync_gets_the_database(lab):
+    with during_first_sync(lab):
+        reader = sqlite3.connect(f'file:{B}?vfs={stock_vfs()}', uri=True)
+    insert(lab.waiting(A, 'applied:1'), 2)
+    assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'
+
+
+@case
+def a_first_sync_without_room_to_write_into_an_open_file_waits_for_its_close(lab):
+    lab.small_disk('b')
+    with during_first_sync(lab, megabytes=55):
+        reader = open(B, 'w')
+    eventually(lambda: 'end that program' in lab.problems(B)), reader.close(), insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2)
 
 
 @case
