@@ -67,7 +67,7 @@ def chunks_of_a_program_without_the_extension_are_no_difference(lab):
 @case
 def chunks_of_a_program_without_the_extension_stop_no_checkpoint_of_the_replica(lab):
     streaming_pair(lab), grow_in_chunks(lab, extension=False), lab.must('fence', A), lab.must('unfence', A)
-    run(A, 'INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(randomblob(30000))'), shows(B, 1, 2)
+    run(A, 'INSERT INTO ballast VALUES(randomblob(30000)); INSERT INTO t VALUES(2)'), shows(B, 1, 2)
     lab.stop('b'), run(B, 'PRAGMA wal_checkpoint')
     assert digest(A) == digest(B)
 
