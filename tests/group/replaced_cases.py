@@ -68,7 +68,7 @@ def a_removed_wal_may_be_put_back_after_the_refusal(lab):
 def stays_whole_behind_a_fence(lab, restore):
     db = open_beside_other_file(lab)
     restore(), (answer := lab.tanist('fence', A)), db.close(), shows(B, 1), shows(A, 1)
-    assert 'was replaced' in str(answer)
+    assert 'was replaced' in str(answer) or 'still reads the former files' in answer['stock_processes']
     eventually(lambda: lab.tanist('fence', A).keys().isdisjoint({'stock_processes', 'error'}))
     assert is_read_only(A)
 

@@ -183,6 +183,7 @@ def doctor_and_switchover_warn_if_the_successor_lacks_the_archive(lab):
     answers = lambda: (str(lab.tanist('doctor', 'a')), str(lab.must('switchover', 'a', '--dry-run')))
     assert all('b has no archive' in said and 'b does not enforce' in said for said in answers())
     lab.stop('b'), lab.set('b', **settings), lab.start('b'), lab.streams('a')
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--dry-run'))  # a may have shown the former session
     assert not any("give it this node" in said for said in answers())
 
 
