@@ -67,7 +67,7 @@ struct DatabaseFile {
     Settings settings;
     bool is_copy = false;  // its directory was copied here: read-only, and the settings are ignored
     bool only_if_main = false;     // only the environment asks for its replication
-    std::string why_not_attached;  // then, if its URI counts on replication
+    std::string why_not_attached;  // refuses an ATTACH whose URI counts on replication
     bool is_main = false;          // a connection was opened on it; it was not attached
     // Those of kArchiveSettings that the URI or the environment has, until they are stored.
     std::vector<const char*> given_for_archive;

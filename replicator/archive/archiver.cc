@@ -55,8 +55,8 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     return history.write_origin(*origin);
 }
 
-// The keys of the newest files that a new history follows; zero: plain. A copy of a restored file
-// names no parent, so each history may be that. `of_path`: only those of this path count then.
+// Returns the newest key of each history that may be the parent; zero: plain. If the database names
+// no parent, all histories count. With `of_path`, only the histories of its path count.
 Result<std::set<uint64_t>> keys_before(const HistoryFolder& history, const std::string& db,
                                        bool of_path) {
     const GroupId parent = TANIST_TRY(read_restored_mark(db)).history;
@@ -76,8 +76,8 @@ Result<std::set<uint64_t>> keys_before(const HistoryFolder& history, const std::
     return keys;
 }
 
-// An encrypted archive gets no plain text. Nor does a new history begin with a key that this node
-// has made by itself: the operator has saved the former one, and knows of no other.
+// An encrypted archive gets no plain text. A new history takes no key that this node has made by
+// itself, because the operator has saved only the former key.
 Status check_key(const HistoryFolder& history, const Catalog& catalog,
                  const ArchiverOptions& options) {
     const bool encrypts = history.key() != 0;

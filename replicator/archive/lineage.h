@@ -49,7 +49,7 @@ Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpa
 std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 // "": no history before `own` has commits and lacks a base. Pure.
 std::string describe_skipped(const std::vector<HistorySpan>& spans, const HistorySpan& own);
-// The newest history of the database at another path from which `copy` descends, or null. Pure.
+// `copy` may descend from a database at another path. Returns its newest history, or null. Pure.
 const HistorySpan* original_of(const std::vector<HistorySpan>& spans, const HistorySpan& copy);
 
 // The histories of the same path that ended before `own` began, and that no restore to a moment

@@ -44,7 +44,7 @@ std::optional<failover::Config> with_k_again(const failover::Config& now, const 
 // Returns the commit policy for connections on the primary. Elections rely on the group's k. So if
 // the primary's own settings `own` ask for less, the group's rule applies.
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own);
-// The replicas without which this node's own settings would stop its commits, once it is elected.
+// Returns how many replicas this node's own settings need for a commit, once it is elected.
 uint32_t replicas_after_election(const failover::Config& config, const Settings& settings);
 // The name of a setting that asks for other rules than the voters have; "": none. A default asks
 // for nothing, because only the founder needs these settings.

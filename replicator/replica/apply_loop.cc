@@ -295,7 +295,7 @@ void ApplyLoop::follow_file(SharedLock next) {
     shared_.control->file_changes.fetch_add(1);
 }
 
-// A checkpoint of such a reader would copy frames into its own file, and count them as done.
+// If a reader of a former file checkpoints, it copies frames there, and counts them as done.
 bool ApplyLoop::shares_wal_with_former_file() const {
     const std::string& db = shared_.layout.db;
     if (changed_without_daemon_ && file_.is_open() && file_.is_index_used_without_file(db))
