@@ -115,7 +115,11 @@ Status IntentFile::set_fsync_failed(bool fsync_failed) {
 
 void IntentFile::set_database(const std::string& db_path) {
     const Result<FileStat> file = stat_path(db_path);
-    inode_ = file ? file->inode : 0;
+    set_database(db_path, file ? file->inode : 0);
+}
+
+void IntentFile::set_database(const std::string& db_path, uint64_t inode) {
+    inode_ = inode;
     db_path_ = db_path;
 }
 

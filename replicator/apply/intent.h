@@ -38,7 +38,7 @@ struct Intent {
     // written that only its cache has, and a later fsync succeeds without them. The applier writes
     // those pages again. With `syncing`, the sync replaces the file. Set by IntentFile::write.
     bool fsync_failed = false;
-    uint64_t inode = 0;  // of the database file; set by IntentFile::write; 0: unknown
+    uint64_t inode = 0;  // of the file that the WAL belongs to; set by write(); 0: unknown
     BootId boot = {};    // set by IntentFile::write
     bool operator==(const Intent&) const = default;
     // A sync may have written to the database.
@@ -64,6 +64,9 @@ class IntentFile {
     Status set_fsync_failed(bool fsync_failed);
     // Later writes record the inode of the file that is at `db_path` now; 0 if there is none.
     void set_database(const std::string& db_path);
+    // The same, but they record `inode`.
+    void set_database(const std::string& db_path, uint64_t inode);
+    uint64_t inode() const { return inode_; }
     Status write(const Intent& intent, bool durable);
     // Like write(), for a database that is no longer written. Waits some milliseconds, until the
     // file clock has passed the database's last change. The intent is then newer than that change:

@@ -82,6 +82,8 @@ Status ApplyLoop::open(std::string* sync_reason) {
     intent_ = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
     const std::optional<Intent> last = TANIST_TRY(intent_.read());
     if (!last) return ok_status();  // no database yet
+    intent_.set_database(shared_.layout.db, last->inode);
+    take_over_wal();
     // The first sync was interrupted just before its copy became the database.
     if (last->syncing && !path_exists(shared_.layout.db)) return ok_status();
     if (!shared_.log)
@@ -90,9 +92,6 @@ Status ApplyLoop::open(std::string* sync_reason) {
                        "file knows no group; remove " +
                        shared_.layout.directory + " and the database to start anew");
     reader_ = shared_.log->reader();
-    intent_.set_database(shared_.layout.db);
-    changed_without_daemon_ =
-        last->syncing || TANIST_TRY(stat_if_there(shared_.layout.db)).inode != last->inode;
     RecentPages recent(shared_.layout.recent_pages());
     if (Status same = last->syncing ? ok_status() : compare_with_note(*last, &recent); !same)
         TANIST_TRY(intent_.fsync_failed() && same.error().code == Errc::io ? begin_anew(kLostPages)
@@ -185,7 +184,7 @@ Status ApplyLoop::begin_anew(const std::string& happened) {
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(Topic::database, not_ours_);  // until the sync is installed
-    intent_.set_database(shared_.layout.db);
+    take_over_wal();
     const Result<std::optional<Intent>> last = intent_.read();
     Status noted =
         last ? intent_.write({.done = last->value_or(Intent{}).done, .syncing = true}, true)
@@ -288,22 +287,23 @@ void ApplyLoop::maintain_former_readers() {
 // would keep the space that its sync needs.
 void ApplyLoop::follow_file(SharedLock next) {
     SharedLock former = std::exchange(file_, std::move(next));
-    if (former.is_open() && former.others()) {
-        former_file_ = std::move(former);
-        former_wal_inodes_ = wal_inodes_;
-    }
+    if (former.is_open() && former.others()) former_file_ = std::move(former);
     shared_.control->file_changes.fetch_add(1);
 }
 
-// If a reader of a former file checkpoints, it copies frames there, and counts them as done.
-bool ApplyLoop::shares_wal_with_former_file() const {
+// The WAL belongs to the file that the intent names. If a reader of that file checkpoints, it
+// copies frames there, and counts them as done. So another file gets the WAL only while no program
+// uses it. False: the next sync must replace file and WAL.
+bool ApplyLoop::take_over_wal() {
     const std::string& db = shared_.layout.db;
-    if (changed_without_daemon_ && file_.is_open() && file_.is_index_used_without_file(db))
-        return true;
-    const Result<FileStat> file = stat_path(db);
-    const auto inodes = wal_inodes(db);
-    return former_file_.is_open() && former_file_.others() && file &&
-           file->id() != former_file_.id() && inodes && *inodes == former_wal_inodes_;
+    const uint64_t owner = intent_.inode();
+    if (owner != 0 && owner != inode_at(db) && is_index_used_by_others(db)) return false;
+    if (applier_) {
+        intent_.set_database(db, database_.inode);  // a sync would write to that file
+    } else {
+        intent_.set_database(db);
+    }
+    return true;
 }
 
 Result<std::string> ApplyLoop::why_log_does_not_fit(const LogPoint& at) {

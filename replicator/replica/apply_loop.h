@@ -53,7 +53,7 @@ class ApplyLoop {
     Lsn due();
     Nanos patience_for_readers() const;
     bool waits_for_readers();
-    bool shares_wal_with_former_file() const;
+    bool take_over_wal();
     void ask_more();
     Result<std::string> copy_former_state(bool is_delayed);
     void save_former_state();
@@ -91,13 +91,11 @@ class ApplyLoop {
     std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;
-    std::string not_ours_;           // why only a sync can continue: the database is another one
-    FileStat database_;              // as of the last check
-    WalInodes wal_inodes_{};         // of the applier's -wal and -shm
-    WalInodes former_wal_inodes_{};  // when former_file_ left the path
-    bool changed_without_daemon_ = false;  // the file may be another one; until the next install
-    bool wal_is_lost_ = false;             // they were removed, and no sync has begun since
-    SharedLock file_;                      // of the applier; it shows readers, and is never taken
+    std::string not_ours_;      // why only a sync can continue: the database is another one
+    FileStat database_;         // as of the last check
+    WalInodes wal_inodes_{};    // of the applier's -wal and -shm
+    bool wal_is_lost_ = false;  // they were removed, and no sync has begun since
+    SharedLock file_;           // of the applier; it shows readers, and is never taken
     OutsideWrites outside_{shared_.control};
     SharedLock former_file_;  // was replaced, and has readers
     LogPoint rests_at_;

@@ -106,7 +106,7 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form, outdate);
-    const bool replaces = intent_.fsync_failed() || has_bad_block_ || shares_wal_with_former_file();
+    const bool replaces = intent_.fsync_failed() || has_bad_block_ || !take_over_wal();
     Status begun = sink_->begin(command.begin,
                                 applier_ && !replaces ? &applier_->handle() : nullptr, replaces);
     if (!begun) return sync_failed(begun.error());
@@ -303,7 +303,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     syncing_ = false;
     stuck_ = false;
     bad_blocks_ = {};
-    has_bad_block_ = changed_without_daemon_ = false;
+    has_bad_block_ = false;
     shared_.damaged.store(false);
     shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);

@@ -207,13 +207,11 @@ std::optional<int> SharedLock::user_by_another_name(const std::string& path) con
 }
 
 // A connection locks the database before the wal-index, and releases it afterwards.
-bool SharedLock::is_index_used_without_file(const std::string& path) const {
-    const Result<SharedLock> index = open(path + "-shm");
-    const auto is_in_use = [&] {
-        struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);
-        return ::fcntl(index->fd_, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-    };
-    return index && is_in_use() && !others() && is_in_use();
+bool is_index_used_by_others(const std::string& path) {
+    const Result<SharedLock> index = SharedLock::open(path + "-shm");
+    if (!index) return index.error().code != Errc::not_found;
+    struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);
+    return ::fcntl(index->fd(), F_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
 }
 
 void SharedLock::show_engine() {

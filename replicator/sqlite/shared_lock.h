@@ -26,6 +26,9 @@ namespace tanist {
 bool is_open_for_writing(int read_only_fd);
 bool is_open_elsewhere(int read_only_fd);  // the same, but for reading, too
 
+// True if another process uses the wal-index of the database at `path`, or if that is not known.
+bool is_index_used_by_others(const std::string& path);
+
 // True if the file at `path` is a mount point or has hard links.
 bool may_have_other_name(const std::string& path);
 // The same, and an engine serves it. That engine may use another name, and so another WAL.
@@ -53,9 +56,6 @@ class SharedLock {
     // They then do not use the wal-index of `path`. Nor does a program that is just opening the
     // database, but that counts only if the file may have another name for it.
     std::optional<int> user_by_another_name(const std::string& path) const;
-    // True if another process uses the wal-index of `path`, and none has a lock on this file. That
-    // process has a former file, or has dropped its lock by closing another descriptor.
-    bool is_index_used_without_file(const std::string& path) const;
     // Shows is_served_by_another_name() that an engine serves the file, until this object ends.
     void show_engine();
     bool is_in_wal_mode() const;  // by the file's header

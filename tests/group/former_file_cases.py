@@ -101,3 +101,13 @@ def a_read_only_connection_learns_that_its_replica_was_made_anew(lab):
     create(A, 1), set_up(lab), (reader := lab.connect(f'file:{B}?mode=ro')).execute('SELECT * FROM t').fetchall()
     lab.stop('b'), shutil.rmtree('b'), start(lab, 'b'), lab.must('members', 'remove', A, 'b'), lab.add(A, 'b'), shows(B, 1)
     eventually(lambda: failure(reader, 'SELECT * FROM t') == sqlite3.SQLITE_READONLY_DBMOVED)
+
+
+@case
+def a_new_reader_does_not_hide_the_reader_of_a_former_file(lab):
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2)
+    with stock(B) as former:
+        former.execute('SELECT * FROM t').fetchall(), lab.stop('b'), os.rename('backup', B), lab.program(B, 'SELECT * FROM t')
+        lab.stop('a'), start(lab, 'b'), lab.stop('b'), start(lab, 'b'), start(lab, 'a'), insert(db, 3), insert(db, 4)
+        failure(former, 'PRAGMA wal_checkpoint')
+    assert seen_by_another_program(B) == '1,2,3,4'
