@@ -60,17 +60,20 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
 Result<std::set<uint64_t>> keys_before(const HistoryFolder& history, const std::string& db,
                                        bool of_path) {
     const GroupId parent = TANIST_TRY(read_restored_mark(db)).history;
+    const auto is_foreign = [&](const Error& error) {
+        return parent.is_zero() && std::errc(error.os_code) == std::errc::permission_denied;
+    };
     std::set<uint64_t> keys;
     for (const HistoryFolder& other : TANIST_TRY(history.siblings())) {
         if (!parent.is_zero() && other.group() != parent) continue;
         if (parent.is_zero() && of_path) {
+            // A history whose origin is lost may be of this path.
             const Result<Origin> origin = other.read_origin();
-            if (!origin || origin->database != db) continue;
+            if (origin ? origin->database != db : is_foreign(origin.error())) continue;
+            if (!origin && origin.error().code != Errc::corrupt) return origin.error();
         }
         const Result<Catalog> catalog = other.list(HistoryFolder::Extent::recent);
-        const bool is_foreign = !catalog && parent.is_zero() &&
-                                std::errc(catalog.error().os_code) == std::errc::permission_denied;
-        if (!catalog && !is_foreign) return catalog.error();
+        if (!catalog && !is_foreign(catalog.error())) return catalog.error();
         if (catalog && !catalog->logs.empty()) keys.insert(catalog->tip()->key);
     }
     return keys;

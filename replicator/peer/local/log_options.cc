@@ -19,7 +19,8 @@ Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout,
     }
     // A new key would pass for the lost one, also in the next backup of that file.
     const auto log = find_log(layout.log(), nullptr, GroupId(), false, {});
-    if (!log && log.error().code == Errc::refused) return log.error();
+    if (!log && log.error().code != Errc::not_found && log.error().code != Errc::corrupt)
+        return log.error();
     TANIST_TRY(make_log_key(layout.log_key()));
     return load_log_key(layout.log_key());
 }

@@ -1,0 +1,30 @@
+"""If a check cannot read what it needs, the step that it guards does not happen."""
+import signal
+
+from failed_call_cases import start_failing
+from former_file_cases import during_first_sync, seen_by_another_program
+from groups import *
+from protection_cases import SEALED, archive_options, copy_without_attributes, restore_encrypted_primary
+from sync_cases import A, B, set_up, start
+from verify_cases import damage_primary, ends_with, restart_a_day_later
+
+
+@case
+def an_unreadable_origin_lets_no_new_key_archive(lab):
+    restore_encrypted_primary(lab), copy_without_attributes(A), lab.must('init', A), (former := glob.glob('archive/*/origin*')[0])
+    os.symlink('0 open:*/' + former, 'fails'), start_failing(lab, 'a', *archive_options(lab), *SEALED)
+    eventually(lambda: former in lab.problems(A)), os.remove('fails'), eventually(lambda: 'another key than' in lab.problems(A))
+
+
+@case
+def a_lost_origin_lets_no_new_key_archive(lab):
+    restore_encrypted_primary(lab), copy_without_attributes(A), lab.must('init', A), os.remove(glob.glob('archive/*/origin*')[0])
+    start(lab, 'a', *archive_options(lab), *SEALED), eventually(lambda: 'another key than' in lab.problems(A))
+
+
+@case
+def an_unreadable_log_gets_no_new_key(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', *SEALED), lab.stop('a'), os.rename(A + '-tanist/log.key', 'safe.key')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        os.symlink('0 open:*/log/0*', 'fails'), lab.refusal('--db', A)
+    assert not os.path.exists(A + '-tanist/log.key')
