@@ -33,7 +33,8 @@ Bytes encode_meta(uint32_t page_bytes, const StagedForm& form) {
 // file for a leftover, and delete it. The next sync finds the file, and writes through its WAL.
 Status refuse_open_file(const std::string& db, uint64_t bytes) {
     const Result<File> file = File::open_unchecked(db, File::Mode::read);
-    if (!file || !is_open_elsewhere(file->fd())) return ok_status();
+    if (!file) return file.error().code == Errc::not_found ? ok_status() : file.error();
+    if (!is_open_elsewhere(file->fd())) return ok_status();
     const std::string cause = "a program has opened " + db + " during its first sync";
     if (const Result<uint64_t> room = free_bytes(directory_of(db)); room && *room / 3 < bytes) {
         return Error{Errc::no_space,

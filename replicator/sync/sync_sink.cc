@@ -321,6 +321,7 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
     const InstallPlan plan = TANIST_TRY(read_install_plan(directory_));
     const bool staged = TANIST_TRY(staging_.is_whole(plan.page_bytes));
     const bool is_missing = TANIST_TRY(stat_if_there(db_path_)).bytes == 0;
+    was_missing_ = is_missing;
     if (is_missing && !(plan.replaces && staged)) return another_file();
     // The staged pages have become the database, unless they were removed or have another key.
     if (plan.replaces && !staged) return accept_new_file(plan, intent);

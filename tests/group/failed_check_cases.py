@@ -28,3 +28,23 @@ def an_unreadable_log_gets_no_new_key(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         os.symlink('0 open:*/log/0*', 'fails'), lab.refusal('--db', A)
     assert not os.path.exists(A + '-tanist/log.key')
+
+
+@case
+def a_first_sync_that_cannot_look_for_readers_replaces_no_file(lab):
+    create(A, 1), lab.must('init', A), os.symlink('pages', 'stop')
+    with lab.failing_disk(SYNCS_STOP='stop', CALL_FAILS='fails'):
+        start(lab, 'b'), lab.add(A, 'b')
+    start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen')), (reader := stock(B).thing), os.symlink('0 open:*/b/x.db', 'fails')
+    os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT), eventually(lambda: os.path.lexists('fails.seen')), os.remove('fails')
+    insert(lab.waiting(A, 'applied:1'), 2)
+    assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'
+
+
+@case
+def a_first_sync_that_ends_after_a_crash_replaces_no_open_file(lab):
+    with during_first_sync(lab):
+        os.remove('stop'), os.remove('stop.seen'), os.symlink('intent', 'stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
+        eventually(lambda: os.path.exists('stop.seen')), lab.kill('b'), (reader := stock(B).thing), start(lab, 'b')
+    insert(lab.waiting(A, 'applied:1'), 2)
+    assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'
