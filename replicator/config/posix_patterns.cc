@@ -70,17 +70,35 @@ Result<Patterns> read_unless_lost(const Layout& group) {
     return Error{Errc::not_found, group.patterns() + " does not exist"};
 }
 
-// Whether the directory of `path` has the mark of this group. In a shared directory, a planted mark
-// must not stop the files of others.
-bool is_marked_for(const Layout& group, const std::string& path) {
-    const std::string name = directory_part(path) + kMark;
-    const Result<FileStat> mark = stat_path(name), place = stat_path(directory_of(path)),
-                           state = stat_path(group.directory);
-    if (!mark || !place || !state || (mark->owner != place->owner && mark->owner != state->owner))
-        return false;
-    const Result<Bytes> text = read_unchecked_file(name, 2 * kPatternsBytesMax);
+// The file kMark, which Patterns::mark() writes.
+struct Mark {
+    std::string place;  // birth and subvolume of its directory
+    std::string group;  // birth of the group's directory
+    std::vector<std::string> patterns;
+};
+
+// Nothing: the file is absent, or is no mark.
+Result<std::optional<Mark>> read_mark(const std::string& path) {
+    const Result<Bytes> text = read_unchecked_file(path, 2 * kPatternsBytesMax);
+    if (!text && text.error().code != Errc::not_found) return text.error();
     const std::vector<std::string> lines = split_lines(text ? std::string(as_text(*text)) : "");
-    return lines.size() >= 3 && lines[1] == birth_of(group.root());
+    if (lines.size() < 3) return std::optional<Mark>();
+    return std::optional(Mark{lines[0], lines[1], {lines.begin() + 2, lines.end()}});
+}
+
+// For a process that cannot read the patterns: whether `path` may be a file of this group. In a
+// shared directory, a planted group or mark must not stop the files of others.
+Result<bool> may_be_in_group(const Layout& group, const std::string& path) {
+    if (directory_of(path) == directory_of(group.db)) return true;
+    const uint32_t owner = TANIST_TRY(stat_path(group.directory)).owner;
+    const uint32_t owner_here = TANIST_TRY(stat_path(directory_of(path))).owner;
+    if (owner_here == owner) return true;
+    const std::string name = directory_part(path) + kMark;
+    const FileStat file = TANIST_TRY(stat_if_there(name));
+    if (file.inode == 0 || (file.owner != owner_here && file.owner != owner)) return false;
+    const std::optional<Mark> mark = TANIST_TRY(read_mark(name));
+    const std::string birth = birth_of(group.root());
+    return mark && (birth.empty() || mark->group == birth);
 }
 
 // The innermost group above `path` for which `covers` is true. A group without a node file comes
@@ -98,14 +116,9 @@ std::optional<GroupFile> find_group_above(const std::string& path,
         if (judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign) continue;
         // A process that cannot read the patterns must not bypass the group's gate.
         const Result<Patterns> patterns = read_unless_lost(found.group);
-        const auto has_one_owner = [&] {
-            const Result<FileStat> here = stat_path(directory_of(path)),
-                                   group = stat_path(found.group.directory);
-            return end == path.rfind('/') || (here && group && here->owner == group->owner);
-        };
-        if (!(patterns ? covers(*patterns, found.name)
-                       : has_one_owner() || is_marked_for(found.group, path)))
-            continue;
+        const Result<bool> is_in =
+            patterns ? covers(*patterns, found.name) : may_be_in_group(found.group, path);
+        if (is_in ? !*is_in : is_in.error().code == Errc::not_found) continue;
         if (path_exists(found.group.node())) return found;
         if (!without_node) without_node = std::move(found);
     }
@@ -133,19 +146,18 @@ std::vector<std::string> names_on_the_way(std::string name) {
 // Whether the mark at `path` is true of its directory, and covers `file`. A process that cannot
 // read or check the mark must not bypass the group's gate.
 bool is_marked_apart(const std::string& path, const Layout& file) {
-    const Result<Bytes> text = read_unchecked_file(path, 2 * kPatternsBytesMax);
-    if (!text) return text.error().code != Errc::not_found;
-    const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
+    const Result<std::optional<Mark>> read = read_mark(path);
+    if (!read || !*read) return !read;
+    const Mark& mark = **read;
     std::string above = directory_of(path);
     const std::string birth = birth_of(above);
     const Result<std::string> subvolume = subvolume_of(above);
-    if (lines.size() < 3 || (!birth.empty() && subvolume && lines[0] != birth + *subvolume))
-        return false;  // a copy
-    const std::string part = directory_part(lines[2]);
+    if (!birth.empty() && subvolume && mark.place != birth + *subvolume) return false;  // a copy
+    const std::string part = directory_part(mark.patterns.front());
     for (auto levels = std::ranges::count(part, '/'); levels > 0; --levels)
         above = directory_of(above);
-    if (lines[1] == birth_of(above)) return false;  // the group would be visible, so it is gone
-    const Result<Patterns> patterns = Patterns::of({lines.begin() + 2, lines.end()});
+    if (mark.group == birth_of(above)) return false;  // the group would be visible, so it is gone
+    const Result<Patterns> patterns = Patterns::of(mark.patterns);
     return file.is_group() || (patterns && patterns->match(part + base_name(file.db)));
 }
 

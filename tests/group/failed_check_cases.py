@@ -48,3 +48,13 @@ def a_first_sync_that_ends_after_a_crash_replaces_no_open_file(lab):
         eventually(lambda: os.path.exists('stop.seen')), lab.kill('b'), (reader := stock(B).thing), start(lab, 'b')
     insert(lab.waiting(A, 'applied:1'), 2)
     assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'
+
+
+@case
+def an_unreadable_mark_lets_no_commit_pass_a_fence(lab):
+    if os.getuid() != 0:
+        raise Skipped('it must act as another user')
+    os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), lab.must('fence', 'a')
+    subprocess.run(f'cp {lab.build}/tanist.so . && chmod 755 . a && chown -R nobody a/t && chmod 0 a/t/.group-part', shell=True, check=True)
+    assert 'is replicated' in subprocess.run(['sqlite3', ':memory:', '.load ./tanist', '.open a/t/x.db', 'INSERT INTO t VALUES(1)'],
+                                             user='nobody', capture_output=True, text=True).stderr
