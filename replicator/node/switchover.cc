@@ -120,7 +120,7 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    if (is_untold(verified_json(site_.layout, site_.control), target.endpoint)) {
+    if (is_untold(TANIST_TRY(verified_json(site_.layout, site_.control)), target.endpoint)) {
         return refused(
             target.name +
             " differs from this node, and either may be damaged; first find the damaged "

@@ -375,7 +375,14 @@ Status Verifier::take_log(Work& work) {
 
 // For the status. A replica that was not compared keeps the difference that was found before.
 void Verifier::keep_result(const Outcome& outcome) {
-    const Json before = verified_json(layout_, control_);
+    const Result<Json> kept = verified_json(layout_, control_);
+    // If the former result is unreadable, only a difference or a full comparison replaces it.
+    const auto differs = [](const Copy& copy) { return !copy.differing.empty(); };
+    const auto is_left_out = [](const Copy& copy) { return !copy.why_not.empty(); };
+    if (!kept && std::ranges::any_of(outcome.copies, is_left_out) &&
+        std::ranges::none_of(outcome.copies, differs))
+        return;
+    const Json before = kept ? *kept : Json();
     ComparisonResult result{.unix_ns = unix_now_ns(), .at = outcome.at, .replicas = {}};
     for (const Copy& copy : outcome.copies) {
         const bool compared = copy.why_not.empty();

@@ -29,10 +29,10 @@ std::string why_files_differ(const Layout& group, Role role) {
            group.differing();
 }
 
-Json read_verifier_file(const std::string& path) {
+// Null: the file is absent.
+Result<Json> read_verifier_file(const std::string& path) {
     constexpr uint64_t kVerifierFileBytesMax = 256 << 10;
-    const Result<Bytes> text = read_file(path, kVerifierFileBytesMax);
-    return text ? parse_json(as_text(*text)) : Json();
+    return parse_json(as_text(TANIST_TRY(read_if_there(path, kVerifierFileBytesMax))));
 }
 
 // The content of Layout::verified().
@@ -57,26 +57,27 @@ Json json_of_result(const ComparisonResult& result, const MemberList& members) {
             {"differing_pages", total}};
 }
 
-MemberList members_or_none(const Layout& layout) {
-    Result<MemberList> list = read_member_list(layout);
-    return list ? std::move(*list) : MemberList{};
-}
-
 // A difference belongs to a node, and that node may have got another address since.
-void follow_addresses(const Layout& layout, Json& replicas) {
+Status follow_addresses(const Layout& layout, Json& replicas) {
     for (Json& replica : replicas) {
         if (text(replica, "key").empty()) continue;
-        for (const Member& member : members_or_none(layout).nodes) {
+        const MemberList members = TANIST_TRY(read_member_list(layout));
+        for (const Member& member : members.nodes) {
             if (to_string(member.key) == text(replica, "key"))
                 replica["endpoint"] = member.endpoint;
         }
         replica.erase("key");
     }
+    return ok_status();
 }
 
 }  // namespace
 
-Json verifying_json(const Layout& layout) { return read_verifier_file(layout.verifying()); }
+// A pass that is not known begins anew.
+Json verifying_json(const Layout& layout) {
+    const Result<Json> pass = read_verifier_file(layout.verifying());
+    return pass ? *pass : Json();
+}
 
 Json unfinished_replicas(const Layout& layout, const Json& status) {
     const Json pass = verifying_json(layout);
@@ -94,7 +95,7 @@ Status keep_verified(const Layout& layout, Control& control, ComparisonResult re
     const Result<FileStat> former = stat_path(layout.verified());
     result.file_ns = former ? former->modified_ns : 0;
     control.set_unkept_result(result);
-    const Json json = json_of_result(result, members_or_none(layout));
+    const Json json = json_of_result(result, TANIST_TRY(read_member_list(layout)));
     TANIST_TRY(replace_file(layout.verified(), view_of(json_line(json) + "\n")));
     control.set_unkept_result({});
     return ok_status();
@@ -108,14 +109,15 @@ std::optional<ComparisonResult> unkept_result(const Layout& layout, const Contro
     return file && file->modified_ns != result->file_ns ? std::nullopt : result;
 }
 
-Json verified_json(const Layout& layout, const Control& control) {
+Result<Json> verified_json(const Layout& layout, const Control& control) {
     const std::optional<ComparisonResult> unkept = unkept_result(layout, control);
-    Json json = unkept ? json_of_result(*unkept, {}) : read_verifier_file(layout.verified());
-    if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
+    Json json =
+        unkept ? json_of_result(*unkept, {}) : TANIST_TRY(read_verifier_file(layout.verified()));
+    if (!json.is_object() || !json["unix_ns"].is_number_integer()) return Json();
     const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
     json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;
     json.erase("unix_ns");
-    follow_addresses(layout, json["replicas"]);
+    TANIST_TRY(follow_addresses(layout, json["replicas"]));
     return json;
 }
 

@@ -154,8 +154,7 @@ Json degraded_rule(const Control& control) {
     return policy.value("level", "") + ":" + std::to_string(wanted);
 }
 
-void add_primary(Json& json, const Control& control, const Layout& layout, uint64_t end,
-                 Instant now, bool live) {
+void add_primary(Json& json, const Control& control, uint64_t end, Instant now, bool live) {
     const size_t peers = std::min<size_t>(control->peers.load(), limits::kMembersMax);
     Json replicas = Json::array();
     const uint64_t late = control->late_peers.load();
@@ -171,7 +170,6 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["commit_rule"] = commit_rule(control);
     json["data_at_risk"] = live ? data_at_risk(control, now) : Json();
     json["archive"] = live ? archive_json(control) : Json();
-    json["verified"] = verified_json(layout, control);
     json["commits"] = control->commits_captured.load();
     json["rebases"] = control->gaps.load();
     const std::optional<Nanos> bypassed = bypassed_ago(control);
@@ -394,6 +392,23 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
                    "paused: the next stop does not hand over; `tanist resume` ends the pause");
 }
 
+void add_differences(Json& json, const Control& control, const Layout& layout, Role role,
+                     bool live) {
+    // This node's own difference goes first, because a resync would spread its damage.
+    add_problem(json, "differs", why_node_differs(layout, role));
+    if (role == Role::replica || role == Role::witness) return;
+    const Result<Json> verified = verified_json(layout, control);
+    json["verified"] = verified ? *verified : Json();
+    if (role != Role::primary) return;
+    add_problem(json, "differs",
+                verified
+                    ? why_unequal(json)
+                    : "a replica may differ, because the last comparison is not known: " +
+                          verified.error().message + "; run: tanist verify " + layout.argument());
+    if (live) count_verified(json);
+    json["verifying"] = unfinished_replicas(layout, json);
+}
+
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {
     Instant now = boot_now();
     CapturedPoint captured = control.captured();
@@ -425,7 +440,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (role == Role::replica)
         add_replica(json, control, layout, shown.lsn.value, now, live && !begins);
     else if (role != Role::witness)
-        add_primary(json, control, layout, end, now, live && !begins);
+        add_primary(json, control, end, now, live && !begins);
     if (role == Role::replica) {
         const Result<Position> synced = read_primary_synced(layout);
         if (synced) json["primary_synced"] = to_string(*synced);
@@ -441,11 +456,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                     stopped_advice(layout, role, json.contains("superseded_by")) +
                         (last.empty() ? "" : "; the last one said: " + last));
     }
-    // This node's own difference goes first, because a resync would spread its damage.
-    add_problem(json, "differs", why_node_differs(layout, role));
-    if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
-    if (role == Role::primary && live) count_verified(json);
-    if (role == Role::primary) json["verifying"] = unfinished_replicas(layout, json);
+    add_differences(json, control, layout, role, live);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live && control->notice_topic != Topic::restore)

@@ -58,3 +58,12 @@ def an_unreadable_mark_lets_no_commit_pass_a_fence(lab):
     subprocess.run(f'cp {lab.build}/tanist.so . && chmod 755 . a && chown -R nobody a/t && chmod 0 a/t/.group-part', shell=True, check=True)
     assert 'is replicated' in subprocess.run(['sqlite3', ':memory:', '.load ./tanist', '.open a/t/x.db', 'INSERT INTO t VALUES(1)'],
                                              user='nobody', capture_output=True, text=True).stderr
+
+
+@case
+def an_unreadable_comparison_hides_no_difference(lab):
+    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1), lab.stop('a')
+    start_failing(lab, 'a'), eventually(lambda: 'streaming' in str(lab.must('status', A))), os.symlink('0 read:*/verified*', 'fails')
+    assert 'Input/output error' in str(lab.tanist('switchover', A, '--to', 'b'))
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'a replica may differ' in lab.problems(A)
