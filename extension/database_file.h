@@ -79,7 +79,8 @@ struct DatabaseFile {
     int without_wal = 0;  // result code of a write outside WAL mode: see wal_mode.h
     // Outside WAL mode. `barred`: SQLite may have kept its EXCLUSIVE lock, so no gate would run.
     enum class Journal { none, first_transaction, barred } journal = Journal::none;
-    int lock_level = 0;  // lock on the database file: SQLITE_LOCK_...
+    int lock_level = 0;                    // lock on the database file: SQLITE_LOCK_...
+    std::shared_ptr<void> exclusive_lock;  // while it has that lock without a WAL: see expect_wal()
     Role node_role = Role::unknown;
     Control control;
     // Only the control block tells what a replica's daemon has done to the file and its schema.

@@ -35,40 +35,6 @@ sqlite3_vfs root_renamed;  // if default_vfs has taken the root's name
 
 sqlite3_vfs* root_vfs() { return static_cast<sqlite3_vfs*>(named_vfs.pAppData); }
 
-// The database that this thread locked last. A connection locks its database right before it opens
-// the WAL, so a WAL finds its database here. An exit handler may use SQLite after the thread's
-// destructors have run, so the pointer is only emptied then.
-std::weak_ptr<DatabaseFile::Reference>& last_locked() {
-    using Weak = std::weak_ptr<DatabaseFile::Reference>;
-    alignas(Weak) thread_local char room[sizeof(Weak)];
-    thread_local Weak* const weak = new (room) Weak;
-    thread_local const std::unique_ptr<Weak, void (*)(Weak*)> emptied(
-        weak, [](Weak* at) { at->reset(); });
-    return *weak;
-}
-
-// Null: the database of this WAL is not replicated. SQLite's own function for this reads memory
-// before the name, which is not there if a VFS above this one made the name.
-DatabaseFile* database_of_wal(std::string_view name) {
-    const auto found = last_locked().lock();
-    if (found == nullptr || name != found->wal_name) return nullptr;
-    const DatabaseFile& db = *found->file;
-    const bool is_another = db.lock_level == SQLITE_LOCK_NONE || db.wal != nullptr;
-    return db.in_group() && is_another ? nullptr : found->file;
-}
-
-// In locking_mode=EXCLUSIVE a connection may open its WAL long after its last lock. No gate would
-// see the writes to that WAL.
-bool is_wal_in_group(const std::string& name) {
-    const ActingAsOwner owner(name);
-    const std::optional<GroupFile> found = find_group(Layout(name.substr(0, name.rfind('-'))));
-    if (!found) return false;
-    const Result<NodeFile> node = read_node_file(found->group.node());
-    if (!node) return false;
-    const Result<bool> copy = is_copy(found->group, *node);
-    return !copy || !*copy;
-}
-
 int file_close(sqlite3_file* file) noexcept {
     const int rc = real_of(file)->pMethods->xClose(real_of(file));
     guarded(rc, [&] {
@@ -183,15 +149,16 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     } else if (level == SQLITE_LOCK_RESERVED) {
         return guarded(kUnreplicated, [&] { return begin_without_wal(db, real_of(file)); });
     }
-    last_locked() = db.self;
-    const int rc = real_of(file)->pMethods->xLock(real_of(file), level);
+    int rc = real_of(file)->pMethods->xLock(real_of(file), level);
     if (rc == SQLITE_OK) db.lock_level = level;
+    if (rc == SQLITE_OK && db.wal == nullptr) rc = expect_wal(db);
     await_packer(db, PackerWait::last_close);
     return rc;
 }
 int file_unlock(sqlite3_file* file, int level) noexcept {
     DatabaseFile& db = database(file);
     db.lock_level = level;
+    db.exclusive_lock.reset();
     if (std::exchange(db.journal, Journal::none) == Journal::first_transaction)
         db.commits.ending(db, false);
     return real_of(file)->pMethods->xUnlock(real_of(file), level);
@@ -440,10 +407,8 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
     DatabaseFile* of_wal = nullptr;
     std::unique_ptr<DatabaseFile> db;
     int rc = guarded(SQLITE_CANTOPEN, [&] {
-        if ((flags & SQLITE_OPEN_WAL) != 0 && name != nullptr) {
-            of_wal = database_of_wal(name);
-            if (of_wal == nullptr && is_wal_in_group(name)) return SQLITE_CANTOPEN;
-        }
+        if ((flags & SQLITE_OPEN_WAL) != 0 && name != nullptr)
+            return find_database_of_wal(name, &of_wal);
         db = database_for(name, flags);
         return SQLITE_OK;
     });

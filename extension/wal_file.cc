@@ -1,11 +1,16 @@
 #include "extension/wal_file.h"
 
 #include <algorithm>
+#include <atomic>
+#include <memory>
+#include <new>
 #include <string_view>
 #include <utility>
 
 #include "extension/database_file.h"
+#include "extension/host/host.h"
 #include "extension/wrapped_file.h"
+#include "replicator/os/this_process/shared_by_key.h"
 #include "replicator/sqlite/wal_format.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -118,7 +123,49 @@ constexpr sqlite3_io_methods kWalMethods = {
     nullptr,
 };
 
+// The database that this thread locked last without a WAL. A connection locks its database right
+// before it opens the WAL. An exit handler may use SQLite after the thread's destructors have run,
+// so the pointer is only emptied then.
+std::weak_ptr<DatabaseFile::Reference>& last_locked() {
+    using Weak = std::weak_ptr<DatabaseFile::Reference>;
+    alignas(Weak) thread_local char room[sizeof(Weak)];
+    thread_local Weak* const weak = new (room) Weak;
+    thread_local const std::unique_ptr<Weak, void (*)(Weak*)> emptied(
+        weak, [](Weak* at) { at->reset(); });
+    return *weak;
+}
+
+// In locking_mode=EXCLUSIVE a connection may open its WAL long after its last lock. So the process
+// knows which replicated files have that lock, by the names of their WALs.
+struct ExclusiveLock {
+    std::atomic<bool> is_held = false;
+};
+
 }  // namespace
+
+int expect_wal(DatabaseFile& database) noexcept {
+    return guarded(SQLITE_NOMEM, [&] {
+        last_locked() = database.self;
+        if (database.lock_level != SQLITE_LOCK_EXCLUSIVE) return SQLITE_OK;
+        const auto lock = shared_by_key<ExclusiveLock>(database.self->wal_name);
+        lock->is_held = true;
+        database.exclusive_lock = lock;
+        return SQLITE_OK;
+    });
+}
+
+// SQLite's own function for this reads memory before the name, which is not there if a VFS above
+// this one made the name.
+int find_database_of_wal(const std::string& name, DatabaseFile** database) {
+    const auto last = std::exchange(last_locked(), {}).lock();
+    const bool awaits_wal = last != nullptr && last->wal_name == name &&
+                            last->file->lock_level != SQLITE_LOCK_NONE &&
+                            last->file->wal == nullptr;
+    *database = awaits_wal ? last->file : nullptr;
+    if (awaits_wal || !shared_by_key<ExclusiveLock>(name)->is_held) return SQLITE_OK;
+    log_with_code(SQLITE_CANTOPEN, name + " is replicated, so it needs locking_mode=NORMAL");
+    return SQLITE_CANTOPEN;
+}
 
 void watch_super_journal(sqlite3_file* file) {
     thread_local sqlite3_io_methods watching;

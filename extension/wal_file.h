@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 struct sqlite3_file;
 struct sqlite3_vfs;
@@ -16,6 +17,12 @@ struct UnsummedFrames {
     int64_t first = INT64_MAX;
     int64_t commit = 0;  // 0: the transaction has not ended
 };
+
+// Call when `database` has got a lock, and has no WAL open. Returns an SQLite result code.
+int expect_wal(DatabaseFile& database) noexcept;
+// Finds the database of the WAL that this thread is opening. Null: that connection is not
+// replicated, as one from before the set-up. SQLITE_CANTOPEN: no gate would see the WAL's writes.
+int find_database_of_wal(const std::string& name, DatabaseFile** database);
 
 // Opens `name` with `root` and wraps it for `database`, whose main file outlives it. Returns an
 // SQLite result code.
