@@ -249,10 +249,10 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
         allow_environment_keys(given->archive.location_for(layout.db));
     if (const auto authority = parse_authority_address(given ? given->failover.authority : ""))
         allow_environment_keys(authority->bucket);
-    Result<Settings> kept = apply_given(read_settings_with_rule(layout, role), arguments);
-    if (arguments.engine) return kept;
+    if (arguments.engine) return apply_given(read_settings_with_rule(layout, role), arguments);
+    Result<Settings> kept = apply_given(read_settings_with_archive_rule(layout, role), arguments);
     Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
-    if (!own || !kept) return own;
+    if (!own || !kept) return own ? kept : own;
     own->archive_rule = kept->archive_rule;
     if (kept->encrypt_at_rest && !std::exchange(own->encrypt_at_rest, true))
         note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");

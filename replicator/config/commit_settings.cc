@@ -14,9 +14,29 @@ using Names = std::span<const char* const>;
 
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
 constexpr const char* kCommand = "<COMMAND>";        // a shell refuses that
+constexpr const char* kRemedy = "; remove that file, and give its settings again";
 
-Status apply_rule(const std::string& path, Names names, Settings& settings) {
-    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
+// Returns the file's text. "": there is no such file.
+Result<std::string> read_rule(const std::string& path) {
+    constexpr uint64_t kRuleBytesMax = 64 << 10;
+    const Result<Bytes> bytes = read_file(path, kRuleBytesMax);
+    if (!bytes && bytes.error().code == Errc::not_found) return std::string();
+    if (!bytes) return bytes.error();
+    if (bytes->empty()) return corrupt(path + " is empty" + kRemedy);
+    return std::string(as_text(*bytes));
+}
+
+// What tanist.toml had when the rule was written. It is a comment, because earlier versions refuse
+// unknown fields.
+std::string line_of_file(const Settings& file, const std::string& name) {
+    return "# tanist.toml had " + name + " = " + toml_quote(setting_text(file, name)) + "\n";
+}
+
+Status apply_rule(const std::string& path, const std::string& rule, Names names,
+                  Settings& settings) {
+    const Result<std::vector<TomlEntry>> parsed = parse_toml(path, rule);
+    if (!parsed) return Error{parsed.error().code, parsed.error().message + kRemedy};
+    const std::vector<TomlEntry>& entries = *parsed;
     bool file_changed = false;
     for (const TomlEntry& entry : entries) {
         if (entry.key != kFileHashKey) continue;
@@ -28,23 +48,24 @@ Status apply_rule(const std::string& path, Names names, Settings& settings) {
         if (text == nullptr || std::find(names.begin(), names.end(), entry.key) == names.end()) {
             return toml_error(path, entry.line, "unknown field " + entry.key);
         }
-        if (file_changed && setting_text(settings, entry.key) != setting_text({}, entry.key))
-            continue;
+        const bool is_edited =
+            file_changed && rule.find(line_of_file(settings, entry.key)) == std::string::npos;
+        if (is_edited && setting_text(settings, entry.key) != setting_text({}, entry.key)) continue;
         TANIST_TRY(apply_setting(settings, entry.key, *text));
     }
     return ok_status();
 }
 
-Result<std::string> read_archive_rule(const Layout& layout) {
-    constexpr uint64_t kRuleBytesMax = 64 << 10;
-    const Bytes bytes = TANIST_TRY(read_if_there(layout.archive_rule(), kRuleBytesMax));
-    return std::string(as_text(bytes));
+Status apply_archive_rule(const Layout& layout, Settings& settings) {
+    const std::string rule = TANIST_TRY(read_rule(layout.archive_rule()));
+    settings.archive_rule = rule;
+    return apply_rule(layout.archive_rule(), rule, kArchiveSettings, settings);
 }
 
 Settings file_of(const Settings& given) { return given.in_file ? *given.in_file : Settings{}; }
 
 Status keep_differences(const std::string& path, Names names, const Settings& given,
-                        const std::string& last_line) {
+                        const std::string& last_lines) {
     const Settings file = file_of(given);
     std::string text;
     for (const char* name : names) {
@@ -54,7 +75,7 @@ Status keep_differences(const std::string& path, Names names, const Settings& gi
     }
     if (text.empty()) return remove_path(path);
     text = "# Written by Tanist: settings that go before those of tanist.toml. Do not edit.\n" +
-           text + last_line;
+           text + last_lines;
     const Result<Bytes> before = read_file(path, text.size());
     if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
     return replace_file(path, view_of(text));
@@ -96,9 +117,15 @@ bool is_for_engine(std::string_view variable) {
 
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
     Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
-    TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, settings));
-    if (const auto stored = read_archive_rule(layout)) settings.archive_rule = *stored;
-    TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, settings));
+    const std::string rule = TANIST_TRY(read_rule(layout.rule()));
+    TANIST_TRY(apply_rule(layout.rule(), rule, kCommitSettings, settings));
+    TANIST_TRY(apply_archive_rule(layout, settings));
+    return settings;
+}
+
+Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role) {
+    Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
+    TANIST_TRY(apply_archive_rule(layout, settings));
     return settings;
 }
 
@@ -133,20 +160,18 @@ std::string rule_as_environment(const Layout& layout) {
 }
 
 // Root may paste these words, and the database's owner can write the file. So no text is copied.
-ServiceWords read_service_words(const Layout& layout) {
-    const Result<std::vector<TomlEntry>> entries = read_toml(layout.service());
-    const Result<Settings> file = read_settings(layout.settings());
+Result<ServiceWords> read_service_words(const Layout& layout) {
+    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(layout.service()));
+    const Settings file = TANIST_TRY(read_settings(layout.settings()));
     ServiceWords words;
-    if (!entries || !file) return words;
-    for (const TomlEntry& entry : *entries) {
+    for (const TomlEntry& entry : entries) {
         if (std::ranges::count(kServiceSettings, entry.key) == 0) continue;
-        Settings last = *file;
+        Settings last = file;
         if (plain_text(entry.value) == kCommand) {
             words.options += " " + option_name(entry.key) + " " + kCommand;
         } else if (apply_setting(last, entry.key, plain_text(entry.value)) &&
-                   (last.apply_delay > file->apply_delay ||
-                    last.keep_removed > file->keep_removed ||
-                    last.failover.nofailover > file->failover.nofailover)) {
+                   (last.apply_delay > file.apply_delay || last.keep_removed > file.keep_removed ||
+                    last.failover.nofailover > file.failover.nofailover)) {
             words.environment +=
                 environment_name(entry.key) + "=" + setting_text(last, entry.key) + " ";
         }
@@ -163,13 +188,19 @@ Status keep_rule(const Layout& layout, const Settings& service) {
 }
 
 Status keep_archive_rule(const Layout& layout, const Settings& settings) {
-    const std::string hash = toml_quote(std::to_string(archive_settings_hash(file_of(settings))));
-    return keep_differences(layout.archive_rule(), kArchiveSettings, settings,
-                            kFileHashKey + (" = " + hash + "\n"));
+    const Settings file = file_of(settings);
+    std::string last_lines =
+        kFileHashKey + (" = " + toml_quote(std::to_string(archive_settings_hash(file))) + "\n");
+    for (const char* name : kArchiveSettings) {
+        if (setting_text(file, name) != setting_text({}, name))
+            last_lines += line_of_file(file, name);
+    }
+    return keep_differences(layout.archive_rule(), kArchiveSettings, settings, last_lines);
 }
 
 Status keep_archive_rule_unless_newer(const Layout& layout, const Settings& settings) {
-    const Result<std::string> now = read_archive_rule(layout);
+    const Result<std::string> now = read_rule(layout.archive_rule());
+    if (!now && now.error().code != Errc::corrupt) return now.error();
     const bool is_newer =
         now && !now->empty() && settings.archive_rule && *now != *settings.archive_rule;
     return is_newer ? ok_status() : keep_archive_rule(layout, settings);

@@ -7,8 +7,8 @@
 // the settings in force.
 //
 // The settings of the archive are kept in the same way, in <db>-tanist/archive-rule. Otherwise an
-// engine that another program starts would archive nothing, or without encryption. If they change
-// in tanist.toml later, that file takes precedence again.
+// engine that another program starts would archive nothing, or without encryption. If one of them
+// changes in tanist.toml later, that line takes precedence again.
 //
 // A start by hand would drop a service's other settings, and some of them protect data. Those are
 // noted in <db>-tanist/service. Nothing obeys that file: it only completes the advice for a start.
@@ -38,6 +38,8 @@ std::string setting_text(const Settings& settings, const std::string& name);
 bool is_for_engine(std::string_view variable);
 // Reads tanist.toml, then the files `rule` and `archive-rule`.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
+// The same without `rule`, for a service, which writes that file anew.
+Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role);
 // "" unless one of the latter files goes before a setting that tanist.toml names.
 std::string describe_overridden(const Layout& layout);
 // The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". It leaves out what
@@ -49,7 +51,7 @@ struct ServiceWords {
     std::string options;      // " --on-promote <COMMAND>"
     bool operator==(const ServiceWords&) const = default;
 };
-ServiceWords read_service_words(const Layout& layout);
+Result<ServiceWords> read_service_words(const Layout& layout);
 Status keep_service_settings(const Layout& layout, const Settings& service);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
 // there are none, removes the file.

@@ -98,9 +98,10 @@ Status refuse_to_drop_orders(const Layout& layout) {
     const Result<std::vector<TomlEntry>> settings = read_toml(layout.settings());
     const bool has_hold = TANIST_TRY(is_held(layout));
     const Result<Settings> remembered = read_settings_with_rule(layout);
-    const bool has_settings = !settings || !settings->empty() ||
-                              (remembered && remembered->encrypt_at_rest) ||
-                              !read_service_words(layout).environment.empty();
+    const Result<ServiceWords> service = read_service_words(layout);
+    const bool has_settings = !settings || !settings->empty() || !remembered ||
+                              remembered->encrypt_at_rest || !service ||
+                              !service->environment.empty();
     if (!has_hold && !has_settings) return ok_status();
     return refused(layout.directory + " was copied here, and a new replica would lack its " +
                    (has_hold ? "hold" : "settings") +

@@ -207,13 +207,14 @@ Status Node::start_threads() {
 // The note only completes an advice, so a failure stops nothing.
 void Node::note_service_settings() {
     if (options_.stands_in || !owes_service_note_) return;
-    const ServiceWords last = read_service_words(layout_);
+    const Result<ServiceWords> last = read_service_words(layout_);
     const Status kept = keep_service_settings(layout_, options_.settings);
     owes_service_note_ = !kept;
     show_step(Topic::service, "the advice for a start will lack this daemon's settings: ", kept);
-    if (last == ServiceWords() || last == read_service_words(layout_)) return;
+    const Result<ServiceWords> now = read_service_words(layout_);
+    if (!last || *last == ServiceWords() || (now && *last == *now)) return;
     note(NoteLevel::warning, "this service has other settings than the last one",
-         {{"last", last.environment + last.options}});
+         {{"last", last->environment + last->options}});
 }
 
 void Node::open_admin_socket() {

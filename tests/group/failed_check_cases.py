@@ -1,12 +1,15 @@
 """If a check cannot read what it needs, the step that it guards does not happen."""
+import shutil
 import signal
 
-from failed_call_cases import start_failing
+from failed_call_cases import each_failure, start_failing
 from former_file_cases import during_first_sync, seen_by_another_program
 from groups import *
 from protection_cases import SEALED, archive_options, copy_without_attributes, restore_encrypted_primary
+from remembered_cases import shell
 from sync_cases import A, B, set_up, start
 from verify_cases import damage_primary, ends_with, restart_a_day_later
+from voter_cases import elect
 
 
 @case
@@ -67,3 +70,41 @@ def an_unreadable_comparison_hides_no_difference(lab):
     assert 'Input/output error' in str(lab.tanist('switchover', A, '--to', 'b'))
     with lab.failing_disk(CALL_FAILS='fails'):
         assert 'a replica may differ' in lab.problems(A)
+
+
+RULE, ARCHIVE_RULE = pathlib.Path(A + '-tanist/rule'), pathlib.Path(A + '-tanist/archive-rule')
+
+
+def remember_archive(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', *archive_options(lab), '--keep', '365d', *SEALED), lab.wait_archived(A), lab.stop('a')
+    return ARCHIVE_RULE.read_text()
+
+
+@case
+def a_failed_read_of_a_rule_drops_no_remembered_setting(lab):
+    remembered = remember_archive(lab)
+    for _ in each_failure('open:*rule'):
+        start_failing(lab, 'a'), lab.stop('a')
+        assert ARCHIVE_RULE.read_text() == remembered
+
+
+@case
+def a_damaged_rule_of_commits_drops_no_archive(lab):
+    (remembered := remember_archive(lab)), RULE.write_bytes(bytes(40)), start(lab, 'a'), lab.wait_archived(A)
+    assert ARCHIVE_RULE.read_text() == remembered
+
+
+@case
+def an_emptied_rule_is_not_taken_for_none(lab):
+    remember_archive(lab), ARCHIVE_RULE.write_text('')
+    assert 'give its settings again' in lab.refusal('--db', A)
+    ARCHIVE_RULE.unlink(), RULE.write_text('')
+    assert 'give its settings again' in shell(lab, 'INSERT INTO t VALUES(2)') and values(A) == [1]
+
+
+@case
+def a_copied_replica_with_an_unreadable_delay_is_not_set_aside(lab):
+    create(A), set_up(lab), lab.stop('b'), start(lab, 'b', '--apply-delay', '1h'), lab.stop('b'), subprocess.run(['cp', '-a', 'b', 'c'])
+    with lab.failing_disk(CALL_FAILS='fails'):
+        os.symlink('0 open:*/service', 'fails')
+        assert 'would lack its settings' in lab.refusal('--db', 'c/x.db', '--listen', lab.endpoint('c'))

@@ -77,6 +77,16 @@ def keep_of_the_file_outranks_a_shorter_one_that_is_remembered(lab):
 
 
 @case
+def an_edit_of_another_line_leaves_a_remembered_keep(lab):
+    create(A), lab.cluster('a', archive=lab.folder + '/kept', keep='7d'), restart(lab, 'a', '--keep', '365d')
+    lab.set('a', base_every='2h'), restart(lab, 'a')
+    assert '365d' in open('a/.group-tanist/archive-rule').read()
+    settings = pathlib.Path('a/.group-tanist/tanist.toml')
+    settings.write_text(settings.read_text().replace('"7d"', '"8d"')), restart(lab, 'a')
+    assert not os.path.exists('a/.group-tanist/archive-rule')
+
+
+@case
 def a_promoted_node_starts_with_the_settings_of_a_new_replica(lab):
     create(A), lab.cluster(), lab.set('b', invite_expires='2h'), lab.fail_over(), restart(lab, 'b')
 
