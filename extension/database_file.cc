@@ -182,7 +182,8 @@ Status refuse_link_left_behind(const Layout& layout) {
 // Nobody follows a superseded node, and a fenced group packs no new file.
 Status refuse_new_database(const Layout& layout, const NodeFile& node) {
     const bool is_fenced = node.role == Role::fenced && node.superseded_by.value == 0;
-    if (!is_fenced || layout.is_group() || !is_missing_or_empty(layout.db)) return ok_status();
+    if (!is_fenced || layout.is_group() || !is_empty(TANIST_TRY(stat_if_there(layout.db))))
+        return ok_status();
     return refused(
         layout.db +
         " is missing or empty, and a fenced node makes no new database; "

@@ -158,7 +158,9 @@ std::string base_name(const std::string& path);     // what follows the last sla
 std::string link_target(const std::string& path);   // "": it is no symbolic link
 Result<std::vector<std::string>> list_directory(const std::string& path);
 std::vector<std::string> process_directories();  // "/proc/123" for each process that is visible
-// As for SQLite, one byte counts as empty: `echo > FILE` leaves it. False if that is not known.
+// As for SQLite, one byte counts as empty: `echo > FILE` leaves it.
+inline bool is_empty(const FileStat& file) { return file.bytes <= 1; }
+// False if that is not known. If "false" lets the caller go on, use stat_if_there().
 bool is_missing_or_empty(const std::string& path);
 Status rename_path(const std::string& from, const std::string& to);
 // The same, but never replaces a file. refused: `to` exists.

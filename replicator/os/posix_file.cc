@@ -432,7 +432,7 @@ std::vector<std::string> process_directories() {
 
 bool is_missing_or_empty(const std::string& path) {
     const Result<FileStat> file = stat_if_there(path);
-    return file && file->bytes <= 1;
+    return file && is_empty(*file);
 }
 
 Status rename_path(const std::string& from, const std::string& to) {

@@ -409,7 +409,7 @@ bool CaptureLoop::is_wanted() {
     const bool in_use = is_in_use();
     auto found = stat_path(db);
     // A reader of a truncated file must not make the engine begin an empty database in it.
-    if (!found || (in_use && is_missing_or_empty(db) && control_.nobody_present())) return false;
+    if (!found || (in_use && is_empty(*found) && control_.nobody_present())) return false;
     if (in_use) {
         left_in_use_ = same_file_state(*found, left_stat_);
         return true;
@@ -530,7 +530,7 @@ Status CaptureLoop::refuse_former_wal() {
 // Whether a file that no program has open as a database is complete.
 bool CaptureLoop::has_settled(const FileStat& found) {
     file_lock_.release();
-    if (is_missing_or_empty(options_.layout.db)) return false;  // no database is begun yet
+    if (is_empty(found)) return false;  // no database is begun yet
     const Instant now = boot_now();
     if (unsettled_since_.ns == 0) unsettled_since_ = now;
     if (now - unsettled_since_ >= kReportUnsettledAfter) {

@@ -108,3 +108,13 @@ def a_copied_replica_with_an_unreadable_delay_is_not_set_aside(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         os.symlink('0 open:*/service', 'fails')
         assert 'would lack its settings' in lab.refusal('--db', 'c/x.db', '--listen', lab.endpoint('c'))
+
+
+@case
+def a_failed_stat_begins_no_database_in_an_emptied_file(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), os.truncate(A, 0), [os.remove(path) for path in glob.glob(A + '-[ws]*')]
+    for command in lambda: lab.refusal('--db', A), lambda: lab.tanist('init', A):
+        for _ in each_failure('stat:*/a/x.db'):
+            with lab.failing_disk(CALL_FAILS='fails'):
+                command()
+            assert os.path.getsize(A) == 0

@@ -33,13 +33,14 @@ Status prepare_database(const Options& options, const Layout& layout) {
     }
     if (!options.patterns.empty() || options.target.ends_with('/'))
         return invalid(options.target + " is no directory; a group needs one that exists");
-    if (is_missing_or_empty(layout.db) && !TANIST_TRY(read_other_members(layout)).empty()) {
+    const bool is_missing = is_empty(TANIST_TRY(stat_if_there(layout.db)));
+    if (is_missing && !TANIST_TRY(read_other_members(layout)).empty()) {
         return refused(
             layout.db +
             " is missing, and an empty one would empty its replicas; promote a replica or restore "
             "the file, or to begin anew let the application make it");
     }
-    if (is_missing_or_empty(layout.db) && path_exists(layout.log()) && !options.create &&
+    if (is_missing && path_exists(layout.log()) && !options.create &&
         TANIST_TRY(read_settings_with_rule(layout)).archive.location) {
         return refused(layout.db +
                        " is missing or empty, and its archive would follow an empty one; run "

@@ -38,7 +38,7 @@ Error replica_has_no_fence(const Layout& layout) {
 // program may begin anew. The error is no refusal, so that a service manager tries again.
 Status check_database_is_there(const Site& site) {
     const Layout& layout = site.layout;
-    if (layout.is_group() || !is_missing_or_empty(layout.db)) return ok_status();
+    if (layout.is_group() || !is_empty(TANIST_TRY(stat_if_there(layout.db)))) return ok_status();
     // A program that is present without a file still has the deleted one open.
     if (path_exists(layout.db) && !site.control.nobody_present()) return ok_status();
     const Result<std::vector<Member>> others = read_other_members(layout);
