@@ -66,17 +66,20 @@ void ShipLoop::reload_members() {
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (bytes && *bytes == members_file_) return;
     const Result<MemberList> held = read_member_list(layout);
+    // Somebody has removed or emptied the file.
+    const auto is_lost = [&](const Result<MemberList>& list) {
+        return list ? list->version == 0 : is_missing_or_empty(layout.members());
+    };
+    if (is_lost(held) && has_members_ && peer_auth_->list().version != 0) {
+        const Result<File> lock = lock_directory(layout.directory);
+        if (lock && is_lost(read_member_list(layout)))
+            show_list_write(layout, write_member_list(layout, peer_auth_->list()));
+        return;
+    }
     // The status reports the error. A node that was just elected must ship, or it holds its lease
     // and never takes writes.
     if (!held && peers_.empty()) ship_to(peer_auth_->list().others(peer_auth_->identity().key()));
     if (!held) return;
-    // Somebody has removed or emptied the file.
-    if (held->version == 0 && has_members_ && peer_auth_->list().version != 0) {
-        const Result<File> lock = lock_directory(layout.directory);
-        if (const auto still = read_member_list(layout); lock && still && still->version == 0)
-            show_list_write(layout, write_member_list(layout, peer_auth_->list()));
-        return;
-    }
     MemberList list = *held;
     complete(list);
     const bool current = list == *held && list.epoch >= options_.self.epoch;

@@ -118,3 +118,14 @@ def a_failed_stat_begins_no_database_in_an_emptied_file(lab):
             with lab.failing_disk(CALL_FAILS='fails'):
                 command()
             assert os.path.getsize(A) == 0
+
+
+@case
+def a_former_primary_with_an_emptied_member_list_takes_no_write(lab):
+    create(A), set_up(lab), lab.fail_over(new=B), os.truncate(A + '-tanist/members', 0)
+    assert 'copy that file' in lab.refusal('--db', A) and 'copy that file' in shell(lab, 'INSERT INTO t VALUES(1)')
+
+
+@case
+def a_running_primary_writes_its_emptied_member_list_again(lab):
+    create(A), set_up(lab), os.truncate(A + '-tanist/members', 0), eventually(lambda: os.path.getsize(A + '-tanist/members'))
