@@ -177,7 +177,7 @@ Result<Survey> Archiver::survey_and_publish() {
                          "give it another archive"};
     }
     if (tip == nullptr || tip->sequence < written || !origin ||
-        (tip->sequence == written && found->catalog.emptied.contains(tip->id))) {
+        (tip->sequence == written && found->catalog.lacks_part(*tip))) {
         resume_due_ = true;
         return corrupt(history_.where() + " has lost files that were written to it");
     }

@@ -32,18 +32,20 @@ bool precedes(const ArchivedFile& a, const ArchivedFile& b) {
            std::tuple(b.last.position.epoch, b.sequence, b.last.lsn(), b.id);
 }
 
+bool Catalog::lacks_part(const ArchivedFile& file) const {
+    if (emptied.contains(file.id)) return true;
+    const auto found = parts.find(file.id);
+    if (found == parts.end()) return file.parts > 1;
+    return found->second.size() + 1 < file.parts ||
+           std::ranges::count(found->second, uint64_t{0}, &StoredObject::bytes) > 0;
+}
+
 Catalog Catalog::complete(const DamagedBases& damaged) const {
-    const auto lacks_part = [&](const ArchivedFile& file) {
-        if (emptied.contains(file.id)) return true;
-        const auto found = parts.find(file.id);
-        if (found == parts.end()) return file.parts > 1;
-        return found->second.size() + 1 < file.parts ||
-               std::ranges::count(found->second, uint64_t{0}, &StoredObject::bytes) > 0;
-    };
+    const auto is_incomplete = [&](const ArchivedFile& file) { return lacks_part(file); };
     Catalog rest = *this;
-    std::erase_if(rest.bases, lacks_part);
+    std::erase_if(rest.bases, is_incomplete);
     std::erase_if(rest.bases, [&](const ArchivedFile& base) { return damaged.contains(base.id); });
-    std::erase_if(rest.logs, lacks_part);
+    std::erase_if(rest.logs, is_incomplete);
     return rest;
 }
 

@@ -39,7 +39,8 @@ struct Catalog {
     std::vector<StoredObject> temporary;
     uint64_t stored_bytes = 0;
 
-    // The same without the files of which a part is missing or empty, and without `damaged`.
+    bool lacks_part(const ArchivedFile& file) const;  // a part is missing or empty
+    // The same catalog without such files, and without `damaged`.
     Catalog complete(const DamagedBases& damaged = {}) const;
     // The end of the history: the last log file of the highest epoch. Null: there is none.
     const ArchivedFile* tip() const;

@@ -199,6 +199,8 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
     RestorePlan plan = TANIST_TRY(catalog ? plan_restore(history, catalog->complete(), Latest{})
                                           : catalog.error());
+    if (const ArchivedFile* tip = catalog->tip(); tip != nullptr && catalog->lacks_part(*tip))
+        return corrupt(history.where(tip->name()) + " has lost a part");
     find_missing_records(*catalog, findings);
     if (!engine_lives(layout.ship_lock())) find_at_rest(layout, settings, history, plan, findings);
     const auto opens = [&](const ArchivedFile& file) {
