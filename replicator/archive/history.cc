@@ -84,6 +84,7 @@ Status HistoryFolder::list_folder(const std::string& folder, const std::string& 
     for (const StoredObject& object : objects) {
         const std::string name = folder + "/" + object.name;
         catalog.stored_bytes += object.bytes;
+        catalog.last_written = std::max(catalog.last_written, object.written);
         if (const std::optional<ArchivedFile> file = parse_archived_name(name)) {
             const std::array by_kind = {&catalog.bases, &catalog.logs, &catalog.hashes};
             by_kind[static_cast<size_t>(file->kind)]->push_back(*file);

@@ -38,6 +38,7 @@ struct Catalog {
     // Temporary files of killed writers. The names include the folder.
     std::vector<StoredObject> temporary;
     uint64_t stored_bytes = 0;
+    UtcTime last_written = {};  // of the newest object, by the store's clock
 
     bool lacks_part(const ArchivedFile& file) const;  // a part is missing or empty
     // The same catalog without such files, and without `damaged`.

@@ -110,7 +110,9 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
         recent.hashes.empty())
         return ok_status();
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
-    TANIST_TRY(remove_unfinished(history, catalog, now - kAbandonedAfter));
+    // The store dates the parts, and its clock may be behind.
+    const UtcTime stores_now = std::min(now, catalog.last_written);
+    TANIST_TRY(remove_unfinished(history, catalog, stores_now - kAbandonedAfter));
     const Catalog usable = catalog.complete(damaged);
     Result<RestorePlan> oldest = plan_restore(history, usable, horizon);
     // If the horizon lies in a gap, the state before the gap may have lasted until then.
