@@ -200,7 +200,8 @@ class ShipLoop {
         Lsn from, to, end;
     } skipped_;           // the last answer of skip_records_without_data(), and the log's end then
     LagHistory history_;  // of the log
-    std::optional<Instant> capture_held_since_;
+    // The log may lack commits: capture is held up, or another node may have the lease.
+    std::optional<Instant> log_may_lack_since_;
     uint32_t degraded_logged_ = 0;  // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};
     // Every member has applied the log up to here. Zero: some member lacks something. Callers

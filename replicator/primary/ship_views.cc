@@ -25,7 +25,7 @@ uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
     const int64_t packed_ns = control_->group.files_lead ? control_->group.beat_ns.load() : 0;
     const Nanos lag =
         std::max({history_.behind(peer.progress->view().reached(), now).age,
-                  now - capture_held_since_.value_or(now),
+                  now - log_may_lack_since_.value_or(now),
                   hangs_for(control_->engine_beat_ns.load(), now), hangs_for(packed_ns, now)});
     return lag < 1s ? 0 : static_cast<uint32_t>(std::min<int64_t>(lag / 1ms, UINT32_MAX));
 }
@@ -33,8 +33,9 @@ uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
     control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);
-    const bool is_held = control_->problem_topic == Topic::capture;
-    capture_held_since_ = is_held ? capture_held_since_.value_or(now) : std::optional<Instant>();
+    const bool may_lack =
+        control_->problem_topic == Topic::capture || lease_gate(*control_, now) != LeaseGate::open;
+    log_may_lack_since_ = may_lack ? log_may_lack_since_.value_or(now) : std::optional<Instant>();
     const bool is_final = capture_has_stopped_.load();
     const LogView log = log_view();
     const Lsn end = log.end.position.lsn;

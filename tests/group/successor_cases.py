@@ -34,6 +34,13 @@ def the_last_electable_replica_says_that_its_new_delay_prevents_a_failover(lab):
 
 
 @case
+def the_time_without_a_lease_counts_as_the_lag_of_a_replica(lab):
+    create(A), lab.cluster('abuvw', *AUTOMATIC), (replica := 'ab'.replace(lab.leader(), '')), lab.kill(*'uvw')
+    lag = lambda: (lab.must('status', replica)['lag'] or {}).get('seconds', -1)
+    eventually(lambda: lag() > 1), lab.start('u'), eventually(lambda: lag() == 0)
+
+
+@case
 def a_primary_that_has_forgotten_its_voters_runs_on_promote_after_its_on_fence(lab):
     hooks = [word for event in ('promote', 'fence') for word in (f'--on-{event}', f'echo {event} >> {lab.folder}/hooks')]
     create(A), lab.cluster('abc', *AUTOMATIC, *hooks), (first := lab.leader()), eventually(lambda: os.path.exists('hooks'))
