@@ -452,11 +452,11 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         return std::unique_ptr<DatabaseFile>();
     }
     const ActingAsOwner owner(path);
-    if (std::optional<GroupFile> found = find_group(file->layout)) {
+    std::optional<GroupFile> found = find_group(file->layout);
+    if (!found || !path_exists(found->group.node())) TANIST_TRY(refuse_hidden_group(file->layout));
+    if (found) {
         file->layout = std::move(found->group);
         file->name_in_group = std::move(found->name);
-    } else {
-        TANIST_TRY(refuse_hidden_group(file->layout));
     }
     const DirectoryJudgement directory = judge_directory(path, file->layout.directory);
     if (directory.trust == DirectoryTrust::refused) {

@@ -141,6 +141,7 @@ Result<bool> has_content(const std::string& path) {
 Status refuse_unmounted(const Location& archive) {
     if (!archive.bucket.empty()) return ok_status();
     const auto beside = list_directory(directory_of(archive.path));
+    if (!beside && may_be_transient(beside.error())) return beside.error();
     if (!beside || !beside->empty()) return ok_status();
     return refused(archive.path +
                    " does not exist; mount its disk, or create the directory to "

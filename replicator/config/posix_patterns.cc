@@ -315,10 +315,13 @@ Status refuse_hidden_group(const Layout& file) {
     const std::string directory = directory_of(file.db);
     const std::string path = directory_part(file.db) + kMark;
     const Result<FileStat> mark = stat_path(path);
-    if (!mark || path_exists(file.node())) return ok_status();
+    if (!mark) return may_be_transient(mark.error()) ? mark.error() : ok_status();
+    const Result<bool> is_set_up = is_there(file.node());
+    if (!is_set_up && may_be_transient(is_set_up.error())) return is_set_up.error();
+    if (!is_set_up || *is_set_up) return ok_status();
     // In a shared directory, a planted mark must not stop the files of others.
-    const Result<FileStat> place = stat_path(directory);
-    if (!place || place->owner != mark->owner || !is_marked_apart(path, file)) return ok_status();
+    if (TANIST_TRY(stat_path(directory)).owner != mark->owner || !is_marked_apart(path, file))
+        return ok_status();
     return refused(directory + " was mounted or moved apart from its group; use it below the " +
                    "group's directory, or, if it has left the group, remove " + path);
 }

@@ -152,6 +152,7 @@ Status sync_database(const std::string& path) {
 Status refuse_readers_of_lost_wal(const std::string& path) {
     if (path_exists(path + "-wal")) return ok_status();
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file && may_be_transient(file.error())) return file.error();
     if (!file || lock_on(*file, kDatabaseLocks) != LockKind::shared) return ok_status();
     return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
 }

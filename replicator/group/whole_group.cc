@@ -107,10 +107,16 @@ Status refuse_wals(const Layout& layout) {
 }
 
 // True for the pack of a replica or of a fenced node.
-bool is_marked_pack(const SqliteApi& api, const Layout& layout) {
+// A damaged pack has no mark.
+Result<bool> is_marked_pack(const SqliteApi& api, const Layout& layout) {
     FileView view(api, layout.db);
-    const Result<bool> marked = view.refresh_steadily() ? view.is_marked() : false;
-    return marked && *marked;
+    for (const Instant give_up = boot_now() + 1s;; pause_for(10ms)) {
+        const Status viewed = view.refresh_steadily();
+        const Result<bool> marked = viewed ? view.is_marked() : viewed.error();
+        if (marked || marked.error().code == Errc::io) return marked;
+        if (marked.error().code != Errc::busy) return false;
+        if (boot_now() >= give_up) return marked;
+    }
 }
 
 Status extract_named(Pack& pack, const std::string& name, const Extraction& how) {
@@ -333,8 +339,9 @@ Status write_patterns_of_copy(const Patterns& patterns, const std::string& direc
 
 // A copy of a running node may have a torn pack. So if the two differ, the operator chooses.
 Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout) {
-    if (!path_exists(layout.db) || !(path_exists(layout.follows()) ||
-                                     path_exists(layout.behind()) || is_marked_pack(api, layout)))
+    if (!path_exists(layout.db) ||
+        !(path_exists(layout.follows()) || path_exists(layout.behind()) ||
+          TANIST_TRY(is_marked_pack(api, layout))))
         return ok_status();
     const std::string give_up = "; to use the files as they are, remove " + layout.db;
     const Result<std::vector<std::string>> names = replicated_names(api, layout);
@@ -465,7 +472,7 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
                                                         const std::string& only) {
     std::map<std::string, std::string> late;
     if (TANIST_TRY(is_there(layout.follows()))) return late;
-    if (!path_exists(layout.directory) && is_marked_pack(api, layout)) return late;
+    if (!path_exists(layout.directory) && TANIST_TRY(is_marked_pack(api, layout))) return late;
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !packer_runs(layout, *control)) {
         const FilesCompared files = TANIST_TRY(compare_files(api, layout, only));

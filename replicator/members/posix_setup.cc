@@ -58,6 +58,7 @@ Status leave_image_layer(const Layout& layout, Role role) {
     for (const char* suffix : {"-wal", "-shm", ""}) {
         if (role != Role::replica) break;  // on a primary, Tanist adds no risk
         const Result<File> copied = File::open_unchecked(layout.db + suffix, File::Mode::write);
+        if (!copied && may_be_transient(copied.error())) return copied.error();
         if (!copied || !is_open_elsewhere(*copied)) continue;
         return refused(layout.db +
                        " may be part of an image (overlayfs), and a program that has it open "

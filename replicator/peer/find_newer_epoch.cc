@@ -91,6 +91,7 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
     std::string why = layout.db + " is a copy of the member " + own->name + ", which runs at " +
                       own->endpoint + "; to use the copy, remove " + layout.directory;
     Result<NodeFile> node = read_node_file(layout.node());
+    if (!node) why += "; it may take writes, because its fence failed: " + node.error().message;
     if (node &&
         (std::exchange(node->role, Role::fenced) == Role::primary ||
          std::exchange(node->awaits_member, false)) &&

@@ -34,6 +34,7 @@ Status check_voters_can_elect(const MemberList& rest, const Member& removed) {
 // Without a lease the primary could not even give a new member its vote.
 Status check_lease_stays(const Layout& layout, const MemberList& rest, const Member& removed) {
     const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control && control.error().code != Errc::not_found) return control.error();
     const Result<failover::Config> config = config_of(rest);
     if (!control || !config) return ok_status();
     const Json elections = parse_json(control->failover());
@@ -90,6 +91,7 @@ Status check_restart_is_elected(const Layout& layout, const MemberList& rest, co
 Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
                                  const NodeKey& self) {
     const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control && control.error().code != Errc::not_found) return control.error();
     if (!control || !unpack_commit_policy((*control)->commit_policy).rule.majority)
         return ok_status();
     const int64_t k = int64_t{(*control)->confirmations} - 1;

@@ -60,15 +60,15 @@ Status fit_mark_to_role(const SqliteApi& api, const Layout& layout, const Contro
     const bool marked = TANIST_TRY(is_marked_read_only(api, layout.db));
     // A fenced group's pack gets its mark when the packer has closed its gate.
     if (!marked && layout.is_group()) return ok_status();
-    const auto misfits = [&] {
+    const auto misfits = [&]() -> Result<bool> {
         const Role wrong = marked ? Role::primary : Role::fenced;
         if (static_cast<Role>(control->role.load()) != wrong) return false;
-        const Result<NodeFile> node = read_node_file(layout.node());
-        return node && node->role == wrong && !node->mark_pending && node->superseded_by.value == 0;
+        const NodeFile node = TANIST_TRY(read_node_file(layout.node()));
+        return node.role == wrong && !node.mark_pending && node.superseded_by.value == 0;
     };
-    if (!misfits()) return ok_status();
+    if (!TANIST_TRY(misfits())) return ok_status();
     WriteHold hold = TANIST_TRY(WriteHold::take(api, layout.db, kMarkPatience));
-    if (misfits()) TANIST_TRY(hold.set_writable(marked));
+    if (TANIST_TRY(misfits())) TANIST_TRY(hold.set_writable(marked));
     return ok_status();
 }
 

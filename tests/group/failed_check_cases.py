@@ -129,3 +129,29 @@ def a_former_primary_with_an_emptied_member_list_takes_no_write(lab):
 @case
 def a_running_primary_writes_its_emptied_member_list_again(lab):
     create(A), set_up(lab), os.truncate(A + '-tanist/members', 0), eventually(lambda: os.path.getsize(A + '-tanist/members'))
+
+
+@case
+def an_unreadable_pack_begins_no_history_over_a_former_replica(lab):
+    create(A, 1), lab.cluster(), lab.stop('b'), shutil.rmtree('b/.group-tanist'), os.remove(B), create(B, 99), shutil.copytree('b', 'kept')
+    for _ in each_failure('*/b/.group'):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            shutil.rmtree('b'), shutil.copytree('kept', 'b')
+            assert 'error' in lab.tanist('init', 'b'), os.readlink('fails.seen')
+
+
+@case
+def no_failed_call_opens_a_directory_that_is_apart_from_its_group(lab):
+    os.mkdir('a/s'), create('a/s/x.db'), lab.must('init', 'a', '--pattern', 's/*.db'), os.mkdir('m'), os.rename('a/s', 'm/s')
+    for _ in each_failure('*'):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            shell(lab, 'INSERT INTO t VALUES(1)', 'm/s/x.db')
+        assert values('m/s/x.db') == [], os.readlink('fails.seen')
+
+
+@case
+def an_unreadable_control_block_lets_no_needed_voter_go(lab):
+    first, second, _ = elect(lab, 'abc', 'durable:1')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        os.symlink('0 open:*/control', 'fails')
+        assert 'error' in lab.tanist('members', 'remove', first, second)

@@ -23,11 +23,8 @@ std::string why_behind(const Layout& node, const Json& status) {
     const std::string role = text(status, "role");
     const bool answers = flag(at(status, "engine"), "answers");
     if (role == "fenced") return "is fenced";
-    if (role != "replica") {
-        const Result<MemberList> list = read_member_list(node);
-        const bool elects = list && !list->voters.empty();
-        return elects && real(status, "lease").value_or(0) <= 0 ? "has no lease" : "";
-    }
+    if (role != "replica")
+        return has_voters(node) && real(status, "lease").value_or(0) <= 0 ? "has no lease" : "";
     if (flag(at(status, "late"), "held")) return "is held";
     const bool follows = answers && at(status, "lag").is_object() &&
                          text(status, "data") == "whole" &&

@@ -10,11 +10,11 @@ namespace {
 
 constexpr Nanos kFirstMarkPatience = std::chrono::seconds(10);
 
-bool holds_replica(const std::string& db) {
-    const Result<FileStat> file = stat_path(db);
-    if (!file || file->bytes == 0) return false;
+// A file that is no database has no mark.
+Result<bool> holds_replica(const std::string& db) {
+    if (TANIST_TRY(stat_if_there(db)).bytes == 0) return false;
     const Result<bool> marked = is_marked_read_only(linked_sqlite(), db);
-    return marked && *marked;
+    return marked || marked.error().code == Errc::io ? marked : false;
 }
 
 // Without the mark, the file would take writes that its first sync then undoes. The mark precedes
@@ -34,9 +34,9 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {
     if (TANIST_TRY(read_restored_mark(layout.db)).unchanged) return follow_with_restored(layout);
-    if (layout.is_group() && !replace && !holds_replica(layout.db))
-        TANIST_TRY(refuse_databases(layout, patterns));
-    NodeFile node = TANIST_TRY(set_up_replica(layout, replace || holds_replica(layout.db)));
+    const bool may_replace = replace || TANIST_TRY(holds_replica(layout.db));
+    if (layout.is_group() && !may_replace) TANIST_TRY(refuse_databases(layout, patterns));
+    NodeFile node = TANIST_TRY(set_up_replica(layout, may_replace));
     // The extension then refuses writes to these files before the first sync, too.
     if (patterns) TANIST_TRY(patterns->write(layout));
     return node;
@@ -49,7 +49,8 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
         !path_exists(layout.restoring()))
         TANIST_TRY(refuse_databases(layout, patterns));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
-        if (layout.is_group() && node.role == Role::unknown && holds_replica(layout.db)) {
+        if (layout.is_group() && node.role == Role::unknown &&
+            TANIST_TRY(holds_replica(layout.db))) {
             return refused(
                 layout.db +
                 " is left from a replica; remove it for a restore, or go on from it: tanist init " +
