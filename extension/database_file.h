@@ -61,9 +61,10 @@ struct DatabaseFile {
     struct Reference {
         DatabaseFile* file;
         std::string wal_name;
+        // The thread that has locked the file without a WAL. Only that thread may use `file`.
+        std::atomic<const void*> locker = nullptr;
     };
-    const std::shared_ptr<Reference> self =
-        std::make_shared<Reference>(Reference{this, opened_as + "-wal"});
+    const std::shared_ptr<Reference> self = std::make_shared<Reference>(this, opened_as + "-wal");
     Settings settings;
     bool is_copy = false;  // its directory was copied here: read-only, and the settings are ignored
     bool only_if_main = false;     // only the environment asks for its replication

@@ -159,6 +159,7 @@ int file_unlock(sqlite3_file* file, int level) noexcept {
     DatabaseFile& db = database(file);
     db.lock_level = level;
     db.exclusive_lock.reset();
+    if (level == SQLITE_LOCK_NONE) db.self->locker = nullptr;
     if (std::exchange(db.journal, Journal::none) == Journal::first_transaction)
         db.commits.ending(db, false);
     return real_of(file)->pMethods->xUnlock(real_of(file), level);
@@ -233,6 +234,7 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
 
 int file_shm_map(sqlite3_file* file, int region, int bytes, int extend,
                  void volatile** out) noexcept {
+    if (database(file).wal == nullptr) return refuse_unseen_wal(database(file).self->wal_name);
     const int rc = real_of(file)->pMethods->xShmMap(real_of(file), region, bytes, extend, out);
     if (region == 0 && rc == SQLITE_OK) database(file).gate.set_region(*out);
     return rc;

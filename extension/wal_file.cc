@@ -146,6 +146,7 @@ struct ExclusiveLock {
 int expect_wal(DatabaseFile& database) noexcept {
     return guarded(SQLITE_NOMEM, [&] {
         last_locked() = database.self;
+        database.self->locker = &last_locked();
         if (database.lock_level != SQLITE_LOCK_EXCLUSIVE) return SQLITE_OK;
         const auto lock = shared_by_key<ExclusiveLock>(database.self->wal_name);
         lock->is_held = true;
@@ -157,14 +158,21 @@ int expect_wal(DatabaseFile& database) noexcept {
 // SQLite's own function for this reads memory before the name, which is not there if a VFS above
 // this one made the name.
 int find_database_of_wal(const std::string& name, DatabaseFile** database) {
-    const auto last = std::exchange(last_locked(), {}).lock();
+    const auto last = last_locked().lock();
+    const void* thread = &last_locked();
     const bool awaits_wal = last != nullptr && last->wal_name == name &&
-                            last->file->lock_level != SQLITE_LOCK_NONE &&
-                            last->file->wal == nullptr;
+                            last->locker.compare_exchange_strong(thread, nullptr);
     *database = awaits_wal ? last->file : nullptr;
-    if (awaits_wal || !shared_by_key<ExclusiveLock>(name)->is_held) return SQLITE_OK;
-    log_with_code(SQLITE_CANTOPEN, name + " is replicated, so it needs locking_mode=NORMAL");
-    return SQLITE_CANTOPEN;
+    const bool is_safe = awaits_wal || !shared_by_key<ExclusiveLock>(name)->is_held;
+    return is_safe ? SQLITE_OK : refuse_unseen_wal(name);
+}
+
+int refuse_unseen_wal(const std::string& name) noexcept {
+    return guarded(SQLITE_CANTOPEN, [&] {
+        log_with_code(SQLITE_CANTOPEN,
+                      name + " is replicated; open the database again, in locking_mode=NORMAL");
+        return SQLITE_CANTOPEN;
+    });
 }
 
 void watch_super_journal(sqlite3_file* file) {
