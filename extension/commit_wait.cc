@@ -6,6 +6,7 @@
 #include "extension/database_file.h"
 #include "extension/host/connection.h"
 #include "extension/host/host.h"
+#include "extension/vfs.h"
 #include "extension/wrapped_file.h"
 #include "replicator/base/bytes.h"
 #include "replicator/base/choice.h"
@@ -346,7 +347,11 @@ int CommitWait::write_held_header(sqlite3_file* real) {
 
 int CommitWait::choose_mode(DatabaseFile& file, bool has_super_journal) {
     if (!writing_ || !urgent_ || ended_) return SQLITE_OK;
-    if (file.in_group() || policy_.rule.level == AckLevel::applied) {
+    const bool must_refuse = file.in_group() || policy_.rule.level == AckLevel::applied;
+    if (!must_refuse && policy_.mode != CommitMode::pipelined) return SQLITE_OK;
+    has_super_journal |=
+        file.connection != nullptr && is_other_vfs(vfs_of_super_journal(*file.connection));
+    if (must_refuse) {
         if (!has_super_journal) return SQLITE_OK;
         file.last_error = "rolled back: SQLite would not report an unmet " +
                           to_string(policy_.rule) +
@@ -355,7 +360,6 @@ int CommitWait::choose_mode(DatabaseFile& file, bool has_super_journal) {
         log_line(file, file.last_error);
         return kRuleImpossible;
     }
-    if (policy_.mode != CommitMode::pipelined) return SQLITE_OK;
     if (has_super_journal ||
         (file.connection != nullptr && writes_journal_after(*file.connection, file.opened_as))) {
         policy_.mode = CommitMode::before_visible;

@@ -34,6 +34,21 @@ bool writes_journal_after(sqlite3* db, const std::string& path) {
     return false;
 }
 
+const sqlite3_vfs* vfs_of_super_journal(sqlite3* db) {
+    if (!writes_several_files(db)) return nullptr;
+    int journals = 0;
+    for (int index = 0; const char* schema = schema_name(db, index); ++index) {
+        const char* file = sqlite3_db_filename(db, schema);
+        const bool is_file = file != nullptr && *file != 0;
+        if (!is_file && index == 0) return nullptr;
+        journals += is_file && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE &&
+                    path_exists(std::string(file) + "-journal");
+    }
+    sqlite3_vfs* vfs = nullptr;
+    if (journals > 1) sqlite3_file_control(db, nullptr, SQLITE_FCNTL_VFS_POINTER, &vfs);
+    return vfs;
+}
+
 bool runs_only_queries(sqlite3* db) {
     bool runs = false;
     for (sqlite3_stmt* one = nullptr; (one = sqlite3_next_stmt(db, one)) != nullptr;) {

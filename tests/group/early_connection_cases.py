@@ -64,6 +64,14 @@ def a_wal_that_is_opened_after_the_lock_of_another_file_takes_no_commit(lab):
     assert failure(db, 'INSERT INTO x.t VALUES(2)') == sqlite3.SQLITE_CANTOPEN and values(A) == [1]
 
 
+@case
+def a_super_journal_of_another_vfs_hides_no_unmet_rule(lab):
+    create(A), lab.cluster(ack='durable:1'), create('1.db', journal='delete'), create('2.db', journal='delete')
+    (db := lab.connect('file:1.db?vfs=unix-excl')).executescript(f"ATTACH '2.db' AS j; ATTACH 'file:{A}?vfs=tanist' AS r; BEGIN")
+    [db.execute(f'INSERT INTO {schema}.t VALUES(1)') for schema in ('main', 'j', 'r')]
+    assert failure(db, 'COMMIT') == 22024 and values(A) == []
+
+
 @contextlib.contextmanager
 def before_open_of_wal(read):
     """Another thread calls `read`, and waits between its lock and the open of its WAL."""
