@@ -217,7 +217,12 @@ void keep_sqlite_loaded() {
 std::atomic<bool (*)()> ship_is_inherited{nullptr};
 
 Status start_thread(const Layout& layout) {
-    if (!sqlite_allows_threads()) {
+    // The probe runs the program's automatic extensions, and one may attach this database.
+    thread_local bool probes = false;
+    if (std::exchange(probes, true)) return ok_status();  // the outer call starts the engine
+    const bool allows_threads = sqlite_allows_threads();
+    probes = false;
+    if (!allows_threads) {
         return cannot_start(layout, "this program's SQLite allows no second thread");
     }
     keep_sqlite_loaded();

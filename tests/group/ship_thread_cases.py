@@ -105,6 +105,16 @@ def an_engine_thread_answers_a_close_beside_a_reader_of_its_program(lab):
 
 
 @case
+def an_automatic_extension_may_attach_a_database_of_an_engine_thread(lab):
+    without_daemon(lab)
+    application(lab, """
+        library, sql = ctypes.CDLL('libsqlite3.so.0'), f"ATTACH '{A}' AS common".encode()
+        attach = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p)(lambda db: library.sqlite3_exec(ctypes.c_void_p(db), sql, None, None, None) * 0)
+        os.environ['TANIST_SHIP'] = 'thread'
+        library.sqlite3_auto_extension(attach), insert(db := connect(':memory:'), 2), shows(B, 1, 2), os._exit(0)""")
+
+
+@case
 def a_program_exits_while_its_engine_thread_begins_tls(lab):
     without_daemon(lab), (server := socket.create_server(('127.0.0.1', 0))).settimeout(PATIENCE)
     account = dict(AWS_ACCESS_KEY_ID='a', AWS_SECRET_ACCESS_KEY='b', AWS_ENDPOINT_URL='https://%s:%d' % server.getsockname())
