@@ -106,9 +106,13 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form, outdate);
-    const bool replaces = intent_.fsync_failed() || has_bad_block_ || !take_over_wal();
+    const bool shares_wal = !take_over_wal();
+    const bool replaces = intent_.fsync_failed() || has_bad_block_ || shares_wal;
     Status begun = sink_->begin(command.begin,
                                 applier_ && !replaces ? &applier_->handle() : nullptr, replaces);
+    if (!begun && shares_wal && begun.error().code == Errc::no_space)
+        begun =
+            Error{Errc::no_space, begun.error().message + "; or close its readers for a moment"};
     if (!begun) return sync_failed(begun.error());
     progress_.begin("delta sync of " + shared_.layout.db);
     ask_more();

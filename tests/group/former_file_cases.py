@@ -111,3 +111,22 @@ def a_new_reader_does_not_hide_the_reader_of_a_former_file(lab):
         lab.stop('a'), start(lab, 'b'), lab.stop('b'), start(lab, 'b'), start(lab, 'a'), insert(db, 3), insert(db, 4)
         failure(former, 'PRAGMA wal_checkpoint')
     assert seen_by_another_program(B) == '1,2,3,4'
+
+
+@case
+def a_reader_that_has_restarted_before_the_sync_keeps_its_file(lab):
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), lab.stop('a')
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), os.rename('backup', B), eventually(lambda: 'former one' in lab.must('status', B)['notice'])
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), eventually(lambda: not lab.must('status', B)['notice']), lab.stop('b')
+        start(lab, 'b'), start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 2)
+        assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)]
+
+
+@case
+def a_replaced_file_without_room_for_a_copy_waits_for_its_readers(lab):
+    lab.small_disk('b'), create(A, 1, megabytes=55), set_up(lab), lab.stop('b'), shutil.move(B, 'copy'), open('b/filler', 'w'), shutil.move('copy', B)
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), start(lab, 'b'), eventually(lambda: 'close its readers' in lab.problems(B))
+    insert(lab.waiting(A, 'applied:1'), 2)
