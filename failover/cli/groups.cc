@@ -81,7 +81,7 @@ Status set_up_group(const Layout& layout, const Options& options) {
     }
     const ShipLock lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     if (!patterns.empty())
-        TANIST_TRY(options.drop ? wanted.write(layout)
+        TANIST_TRY(options.drop ? replace_patterns(linked_sqlite(), layout, wanted)
                                 : change_patterns(linked_sqlite(), layout, wanted));
     return make_pack(linked_sqlite(), layout);
 }

@@ -23,7 +23,7 @@ inline std::string directory_part(const std::string& name) {  // "" or "tenants/
     return name.substr(0, name.rfind('/') + 1);
 }
 
-// A durable set of names, one a line. An empty set has no file.
+// A durable set of names, one a line. An empty set has no file. corrupt: it is empty or cut.
 using NameSet = std::set<std::string>;
 Result<NameSet> read_names(const std::string& path);
 // True while the group's pack is the truth for this database: on a replica, and on a new primary
@@ -35,10 +35,11 @@ class Patterns {
   public:
     static Result<Patterns> of(std::vector<std::string> patterns);
     static Result<Patterns> parse(const std::string& lines);
-    static Result<Patterns> read(const Layout& group);  // the defaults if none were written
+    // The defaults if none were written. corrupt: the file is empty or cut.
+    static Result<Patterns> read(const Layout& group);
     // Also moves the marks from the former patterns' directories to the present ones, if it can.
     Status write(const Layout& group) const;
-    Status restore(const Layout& group) const;  // write(), if somebody has removed the file
+    Status restore(const Layout& group) const;  // write(), if the file has no or other ones
     // Puts a mark into one of directories(), for refuse_hidden_group(). The group's own directory
     // needs none.
     Status mark(const Layout& group, const std::string& directory) const;
@@ -52,6 +53,8 @@ class Patterns {
     // The patterns that match none of the names, except the default ones.
     std::vector<std::string> unused_by(const std::vector<std::string>& names) const;
     Result<Patterns> with(const Patterns& more) const;
+    Patterns without(const NameSet& lines) const;
+    NameSet as_set() const { return {patterns_.begin(), patterns_.end()}; }
     std::set<std::string> directories() const;  // "" or "tenants/"
     bool operator==(const Patterns&) const = default;
 

@@ -56,6 +56,12 @@ std::vector<std::string> split_lines(const std::string& text) {
     return lines;
 }
 
+// Tanist writes no such file without a line. A cut or zero-filled one must not pass for a list.
+Status check_lines(const std::string& path, ByteView text, const std::string& remedy) {
+    if (as_text(text).ends_with('\n') && std::ranges::count(text, 0) == 0) return ok_status();
+    return corrupt(path + " is damaged; " + remedy);
+}
+
 bool fits(const std::string& pattern, const std::string& name) {
     return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
 }
@@ -170,8 +176,11 @@ bool follows_pack(const Layout& group, const std::string& name) {
 }
 
 Result<NameSet> read_names(const std::string& path) {
-    const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
-    const std::vector<std::string> lines = split_lines({text.begin(), text.end()});
+    const Result<Bytes> text = read_file(path, kNamesBytesMax);
+    if (!text && text.error().code == Errc::not_found) return NameSet();
+    if (!text) return text.error();
+    TANIST_TRY(check_lines(path, *text, "before you remove it, look it up in docs/operations.md"));
+    const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     return NameSet(lines.begin(), lines.end());
 }
 
@@ -217,7 +226,9 @@ Result<Patterns> Patterns::parse(const std::string& lines) {
 Result<Patterns> Patterns::read(const Layout& group) {
     const std::string of_copy = group.root() + kOfCopy;
     const bool is_copy = !path_exists(group.patterns()) && path_exists(of_copy);
-    const Result<Bytes> lines = read_file(is_copy ? of_copy : group.patterns(), kPatternsBytesMax);
+    const std::string path = is_copy ? of_copy : group.patterns();
+    const Result<Bytes> lines = read_file(path, kPatternsBytesMax);
+    if (lines) TANIST_TRY(check_lines(path, *lines, "start the daemon, or remove that file"));
     if (lines) return parse({lines->begin(), lines->end()});
     if (lines.error().code != Errc::not_found) return lines.error();
     return of({kDefaults.begin(), kDefaults.end()});
@@ -235,7 +246,8 @@ Status Patterns::write(const Layout& group) const {
 }
 
 Status Patterns::restore(const Layout& group) const {
-    return path_exists(group.patterns()) ? ok_status() : write(group);
+    const Result<Bytes> found = read_file(group.patterns(), kPatternsBytesMax);
+    return found && as_text(*found) == lines() ? ok_status() : write(group);
 }
 
 Status Patterns::mark(const Layout& group, const std::string& directory) const {
@@ -296,6 +308,12 @@ Result<Patterns> Patterns::with(const Patterns& more) const {
         if (std::ranges::find(all, pattern) == all.end()) all.push_back(pattern);
     }
     return of(std::move(all));
+}
+
+Patterns Patterns::without(const NameSet& lines) const {
+    Patterns rest = *this;
+    std::erase_if(rest.patterns_, [&](const std::string& one) { return lines.contains(one); });
+    return rest;
 }
 
 std::set<std::string> Patterns::directories() const {

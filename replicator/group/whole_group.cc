@@ -8,6 +8,7 @@
 #include "replicator/group/pack_job.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/shm/pack_request.h"
 
@@ -281,12 +282,30 @@ Status check_pack(const SqliteApi& api, const std::string& path) {
     return ok_status();
 }
 
+// A cut or older file would delete databases from the replicas. So a pattern leaves the pack only
+// if an operator has dropped it.
 Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout) {
-    if (path_exists(layout.patterns()) && !path_exists(layout.follows()))
-        return Patterns::read(layout);
-    const Result<Patterns> patterns = patterns_in(api, layout.db);
-    if (patterns) TANIST_TRY(patterns->write(layout));
-    return patterns;
+    const Result<Patterns> own = Patterns::read(layout);
+    const bool has_own = path_exists(layout.patterns()) && !path_exists(layout.follows()) &&
+                         (own || own.error().code != Errc::corrupt);
+    if (has_own && (!own || !path_exists(layout.db))) return own;
+    Patterns all = TANIST_TRY(patterns_in(api, layout.db));
+    if (has_own) {
+        const Patterns kept = all.without(TANIST_TRY(read_names(layout.dropped())));
+        all = TANIST_TRY(own->with(kept));
+        if (all == *own) return all;
+        note(NoteLevel::warning, "the patterns are completed from the pack",
+             {{"file", layout.patterns()}});
+    }
+    TANIST_TRY(all.write(layout));
+    return all;
+}
+
+Status replace_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns) {
+    const Patterns packed =
+        path_exists(layout.db) ? TANIST_TRY(patterns_in(api, layout.db)) : Patterns();
+    TANIST_TRY(write_names(layout.dropped(), packed.without(patterns.as_set()).as_set()));
+    return patterns.write(layout);
 }
 
 Status refuse_inner_groups(const Layout& layout, const Patterns& patterns) {
@@ -305,7 +324,7 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
                        ", so the replicas would delete it; add its pattern, or "
                        "give the new ones to: tanist init --drop --pattern");
     }
-    return patterns.write(layout);
+    return replace_patterns(api, layout, patterns);
 }
 
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured) {

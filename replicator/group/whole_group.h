@@ -25,6 +25,8 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
 Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);
 // refused: the replicas would delete a database that the new patterns leave out.
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
+// The same, but a database that they leave out counts as deleted.
+Status replace_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
 // For a daemon's start. Another primary may have added patterns since the configuration was
 // written, so no pattern is removed.
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured);
