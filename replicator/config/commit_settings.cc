@@ -22,7 +22,8 @@ Result<std::string> read_rule(const std::string& path) {
     const Result<Bytes> bytes = read_file(path, kRuleBytesMax);
     if (!bytes && bytes.error().code == Errc::not_found) return std::string();
     if (!bytes) return bytes.error();
-    if (bytes->empty()) return corrupt(path + " is empty" + kRemedy);
+    if (std::ranges::count(*bytes, '\n') < 2 || bytes->back() != '\n')  // a comment, and a setting
+        return corrupt(path + " is damaged" + kRemedy);
     return std::string(as_text(*bytes));
 }
 

@@ -58,8 +58,7 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool rec
     round(applied, limits::kLargeFileBytes);
     if (boot_now() >= close_due_) {
         close_idle();
-        if (watch_ && !control_.was_removed())
-            ledger_.set_problem(".files", watch_->patterns().restore(layout_));
+        if (watch_ && !control_.was_removed()) ledger_.set_problem(".files", restore_own_files());
     }
     Lsn shown = backlog_shows_.value_or(seen_);
     late = {.others = shown, .names = {}};
@@ -242,6 +241,12 @@ Status Unpacker::begin_to_follow() {
     TANIST_TRY(replace_file(layout_.follows(), {}));
     follows_ = true;
     return ok_status();
+}
+
+Status Unpacker::restore_own_files() const {
+    if (follows_ && !path_exists(layout_.follows()))
+        TANIST_TRY(replace_file(layout_.follows(), {}));
+    return watch_->patterns().restore(layout_);
 }
 
 Status Unpacker::save_doubts() {

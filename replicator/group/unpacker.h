@@ -84,6 +84,7 @@ class Unpacker {
     Status finish();  // an error names a file that is not equal to the pack
     Status unpack(Lsn applied);
     Status begin_to_follow();
+    Status restore_own_files() const;
     Status save_doubts();
     Status update_files();
     std::vector<std::string> find_due(bool gives_way) const;

@@ -541,6 +541,9 @@ Json status_document(const Layout& layout) {
     if (!listed) add_problem(json, "members", listed.error().message);
     add_diverged(json, layout, node->role);
     add_notice(json, describe_interrupted_move(layout));
+    // A copy that was cut short leaves such a file.
+    if (const Result<FileStat> file = stat_path(layout.settings()); file && file->bytes == 0)
+        add_notice(json, layout.settings() + " is empty; if that is meant, put a comment into it");
     json.erase("operators");  // the status may be open to strangers
     return json;
 }

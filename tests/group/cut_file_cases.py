@@ -50,3 +50,29 @@ def an_emptied_list_of_late_files_takes_no_confirmed_commit(lab):
         insert(lab.connect(A), 2), lab.fail_over(), eventually(lambda: os.path.exists('b/.group-tanist/behind')), lab.kill('b')
     os.truncate('b/.group-tanist/behind', 0)
     assert 'behind is damaged' in lab.refusal('--db', 'b')
+
+
+@case
+def a_mount_point_overwrites_no_replica_if_the_list_of_directories_is_lost(lab):
+    os.mkdir('a/t'), create('a/t/x.db', 1), shutil.copytree('a/t', 'point'), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster()
+    insert(db := lab.waiting('a/t/x.db'), 2), db.close(), lab.stop('a'), os.rename('a/t', 'disk'), os.rename('point', 'a/t')
+    os.remove('a/.group-tanist/directories'), lab.start('a'), eventually(lambda: 'may not be mounted' in lab.problems('a'))
+    shows('b/t/x.db', 1, 2)
+
+
+@case
+def a_running_replica_makes_its_lost_follows_anew(lab):
+    create(A, 1), lab.cluster(), os.remove('b/.group-tanist/follows'), eventually(lambda: os.path.exists('b/.group-tanist/follows'))
+    lab.fail_over()
+
+
+@case
+def a_rule_that_is_cut_in_its_comment_admits_no_commit(lab):
+    create(A, 1), lab.must('init', A), pathlib.Path(A + '-tanist/rule').write_text('# Written by Tanist')
+    assert why_not_opened(lab, A)
+
+
+@case
+def the_status_names_an_empty_settings_file(lab):
+    create(A), lab.must('init', A), os.truncate(A + '-tanist/tanist.toml', 0)
+    assert 'tanist.toml is empty' in lab.must('status', A)['notice']
