@@ -350,7 +350,7 @@ int CommitWait::choose_mode(DatabaseFile& file, bool has_super_journal) {
     const bool must_refuse = file.in_group() || policy_.rule.level == AckLevel::applied;
     if (!must_refuse && policy_.mode != CommitMode::pipelined) return SQLITE_OK;
     has_super_journal |=
-        file.connection != nullptr && is_other_vfs(vfs_of_super_journal(*file.connection));
+        file.connection != nullptr && has_unseen_super_journal(*file.connection, is_other_vfs);
     if (must_refuse) {
         if (!has_super_journal) return SQLITE_OK;
         file.last_error = "rolled back: SQLite would not report an unmet " +

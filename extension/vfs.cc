@@ -544,7 +544,7 @@ int register_vfs() {
     return rc == SQLITE_OK && takes_name ? sqlite3_vfs_unregister(root_vfs()) : rc;
 }
 
-bool is_other_vfs(const sqlite3_vfs* vfs) { return vfs != nullptr && vfs->xOpen != vfs_open; }
+bool is_other_vfs(const sqlite3_vfs* vfs) { return vfs->xOpen != vfs_open; }
 
 const char* root_vfs_name() {
     return takes_name_of(root_vfs()) ? kUnixWithoutTanist : root_vfs()->zName;

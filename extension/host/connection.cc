@@ -1,5 +1,7 @@
 #include "extension/host/connection.h"
 
+#include <algorithm>
+
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -34,19 +36,26 @@ bool writes_journal_after(sqlite3* db, const std::string& path) {
     return false;
 }
 
-const sqlite3_vfs* vfs_of_super_journal(sqlite3* db) {
-    if (!writes_several_files(db)) return nullptr;
-    int journals = 0;
+// SQLite makes that file before it writes the first one of the commit (vdbeCommit in vdbeaux.c).
+bool has_unseen_super_journal(sqlite3* db, bool (*is_unseen)(const sqlite3_vfs*)) {
+    sqlite3_vfs* vfs = nullptr;
+    if (!writes_several_files(db) ||
+        sqlite3_file_control(db, nullptr, SQLITE_FCNTL_VFS_POINTER, &vfs) != SQLITE_OK ||
+        !is_unseen(vfs))
+        return false;
+    int without_wal = 0;
     for (int index = 0; const char* schema = schema_name(db, index); ++index) {
         const char* file = sqlite3_db_filename(db, schema);
-        const bool is_file = file != nullptr && *file != 0;
-        if (!is_file && index == 0) return nullptr;
-        journals += is_file && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE &&
-                    path_exists(std::string(file) + "-journal");
+        without_wal += file != nullptr && *file != 0 &&
+                       sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE &&
+                       !stat_path(std::string(file) + "-wal");
     }
-    sqlite3_vfs* vfs = nullptr;
-    if (journals > 1) sqlite3_file_control(db, nullptr, SQLITE_FCNTL_VFS_POINTER, &vfs);
-    return vfs;
+    const char* main = sqlite3_db_filename(db, nullptr);
+    if (without_wal < 2 || main == nullptr || *main == 0) return false;
+    const Result<std::vector<std::string>> names = list_directory(directory_of(main));
+    const std::string start = base_name(main) + "-mj";
+    return !names ||
+           std::ranges::any_of(*names, [&](auto& name) { return name.starts_with(start); });
 }
 
 bool runs_only_queries(sqlite3* db) {

@@ -14,9 +14,9 @@ bool writes_several_files(sqlite3* db);
 // The transaction writes a file with a -journal after `path`, and none with a WAL before it. Such
 // an earlier file commits first, whatever happens to `path`. Before SQLite 3.39: always false.
 bool writes_journal_after(sqlite3* db, const std::string& path);
-// The transaction writes two files with a -journal, and the main database is a file. SQLite then
-// makes a super-journal with the VFS that this returns. Else, or before SQLite 3.39: null.
-const sqlite3_vfs* vfs_of_super_journal(sqlite3* db);
+// The transaction has made a super-journal with a VFS for which `is_unseen` is true. Before SQLite
+// 3.39: always false.
+bool has_unseen_super_journal(sqlite3* db, bool (*is_unseen)(const sqlite3_vfs*));
 // Statements run, and all are queries. So none of them has asked for a commit.
 bool runs_only_queries(sqlite3* db);
 

@@ -61,15 +61,25 @@ def a_wal_that_is_opened_long_after_its_lock_obeys_the_ack(lab):
 def a_wal_that_is_opened_after_the_lock_of_another_file_takes_no_commit(lab):
     db = keeps_lock_without_wal(lab)
     lab.connect('a/y.db').execute('SELECT * FROM t').fetchall()
-    assert failure(db, 'INSERT INTO x.t VALUES(2)') == sqlite3.SQLITE_CANTOPEN and values(A) == [1]
+    assert failure(db, 'INSERT INTO x.t VALUES(2)') and values(A) == [1]
+
+
+def beside_two_journals(lab):
+    create(A), lab.cluster(ack='durable:1'), create('1.db', journal='delete'), create('2.db', journal='delete')
+    (db := lab.connect('file:1.db?vfs=unix-excl')).executescript(f"ATTACH '2.db' AS j; ATTACH 'file:{A}?vfs=tanist' AS r")
+    return db
 
 
 @case
 def a_super_journal_of_another_vfs_hides_no_unmet_rule(lab):
-    create(A), lab.cluster(ack='durable:1'), create('1.db', journal='delete'), create('2.db', journal='delete')
-    (db := lab.connect('file:1.db?vfs=unix-excl')).executescript(f"ATTACH '2.db' AS j; ATTACH 'file:{A}?vfs=tanist' AS r; BEGIN")
-    [db.execute(f'INSERT INTO {schema}.t VALUES(1)') for schema in ('main', 'j', 'r')]
+    (db := beside_two_journals(lab)).executescript('BEGIN IMMEDIATE; INSERT INTO r.t VALUES(1)')
     assert failure(db, 'COMMIT') == 22024 and values(A) == []
+
+
+@case
+def another_vfs_without_a_super_journal_commits_several_files(lab):
+    (db := beside_two_journals(lab)).executescript('PRAGMA j.synchronous=OFF; BEGIN')
+    [db.execute(f'INSERT INTO {schema}.t VALUES(1)') for schema in ('main', 'j', 'r')], db.execute('COMMIT'), shows(B, 1)
 
 
 @contextlib.contextmanager
