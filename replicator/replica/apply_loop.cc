@@ -273,6 +273,7 @@ void ApplyLoop::need_sync(const std::string& reason) {
 
 // SQLite does not notice that a reader's file was replaced, as by a sync with another page size.
 void ApplyLoop::maintain_former_readers() {
+    const bool is_read = former_file_.is_open() && former_file_.others();
     // New readers may come before the sync.
     if (const uint64_t owner = intent_.inode(); !syncing_ &&
                                                 (!applier_ || owner != database_.inode) &&
@@ -282,7 +283,6 @@ void ApplyLoop::maintain_former_readers() {
         if (last && *last && (*last)->syncing) static_cast<void>(intent_.write(**last, false));
     }
     if (!former_file_.is_open()) return;
-    const bool is_read = former_file_.others();
     if (!is_read) former_file_ = {};
     shared_.control.set_notice(Topic::former_readers,
                                is_read ? shared_.layout.db +
@@ -300,16 +300,12 @@ void ApplyLoop::follow_file(SharedLock next) {
 }
 
 // The WAL belongs to the file that the intent names. If a reader of that file checkpoints, it
-// copies frames there, and counts them as done. So another file gets the WAL only when those
-// readers have gone. False: the next sync must replace file and WAL.
+// copies frames there, and counts them as done. So another file gets the WAL only while no program
+// uses it. False: the next sync must replace file and WAL.
 bool ApplyLoop::take_over_wal() {
     const std::string& db = shared_.layout.db;
     const uint64_t owner = intent_.inode();
-    const auto has_readers = [&] {
-        return former_file_.id().inode == owner ? former_file_.others()
-                                                : is_index_used_by_others(db);
-    };
-    if (owner != 0 && owner != inode_at(db) && has_readers()) return false;
+    if (owner != 0 && owner != inode_at(db) && is_index_used_by_others(db)) return false;
     if (applier_) {
         intent_.set_database(db, database_.inode);  // a sync would write to that file
     } else {

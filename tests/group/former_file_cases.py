@@ -118,8 +118,9 @@ def a_reader_that_has_restarted_before_the_sync_keeps_its_file(lab):
     create(A, 1), shutil.copy(A, 'backup'), set_up(lab), lab.stop('a')
     with stock(B) as reader:
         reader.execute('SELECT * FROM t').fetchall(), os.rename('backup', B), eventually(lambda: 'former one' in lab.must('status', B)['notice'])
+    eventually(lambda: not lab.must('status', B)['notice'])
     with stock(B) as reader:
-        reader.execute('SELECT * FROM t').fetchall(), eventually(lambda: not lab.must('status', B)['notice']), lab.stop('b')
+        reader.execute('SELECT * FROM t').fetchall(), lab.stop('b')
         start(lab, 'b'), start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 2)
         assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)]
 
@@ -130,3 +131,13 @@ def a_replaced_file_without_room_for_a_copy_waits_for_its_readers(lab):
     with stock(B) as reader:
         reader.execute('SELECT * FROM t').fetchall(), start(lab, 'b'), eventually(lambda: 'close its readers' in lab.problems(B))
     insert(lab.waiting(A, 'applied:1'), 2)
+
+
+@case
+def a_former_reader_that_has_dropped_its_lock_keeps_no_live_wal(lab):
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 2), lab.stop('a')
+    with stock(B) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), open(B).close(), lab.program(B, 'SELECT * FROM t'), os.rename('backup', B)
+        eventually(lambda: 'former one' in lab.must('status', B)['notice']), lab.processes[-1].kill()
+        eventually(lambda: not lab.must('status', B)['notice']), start(lab, 'a'), insert(db, 3), insert(db, 4), failure(reader, 'PRAGMA wal_checkpoint')
+    assert seen_by_another_program(B) == '1,2,3,4'
