@@ -238,6 +238,9 @@ Result<std::vector<std::string>> list_files(const Layout& layout, std::string_vi
 }
 
 Status make_pack(const SqliteApi& api, const Layout& layout) {
+    // That note describes the former pack.
+    if (!path_exists(layout.db) || TANIST_TRY(is_there(layout.restoring())))
+        TANIST_TRY(remove_path(layout.clean_stop()));
     if (path_exists(layout.db)) {
         TANIST_TRY(remove_path(layout.restoring()));
         return check_pack(api, layout.db);
@@ -278,8 +281,13 @@ Status check_pack(const SqliteApi& api, const std::string& path) {
     if (real_path(path) != path ||
         (found && (!is_trusted_user(found->owner) || (found->mode & 077) != 0)))
         TANIST_TRY(make_private(path));
-    TANIST_TRY(open_to_read(api, path));
-    return ok_status();
+    const auto opened = open_to_read(api, path);
+    if (opened) return ok_status();
+    const bool is_empty = is_missing_or_empty(path);
+    if (!is_empty && !is_damage(opened.error())) return opened.error();
+    return Error{opened.error().code,
+                 (is_empty ? path + " is empty" : opened.error().message) +
+                     "; let a replica take over, or move that file away and run tanist init"};
 }
 
 // A cut or older file would delete databases from the replicas. So a pattern leaves the pack only

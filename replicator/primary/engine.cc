@@ -208,8 +208,7 @@ Status Engine::State::open(const SqliteApi& api) {
 }
 
 Status Engine::State::check_files() {
-    if (!layout.is_group())
-        TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
+    TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
     const Status found = refuse_removed_wal(layout, *log, control);
     if (!found && found.error().code != Errc::corrupt) return found;
     const Status has_wal = unless_following(found);

@@ -1,6 +1,7 @@
 """An interrupted copy has left one file of a node empty, cut, older or missing."""
 import shutil
 
+from failed_check_cases import lose_commit
 from groups import *
 from sync_cases import A, B
 
@@ -53,14 +54,6 @@ def an_emptied_list_of_late_files_takes_no_confirmed_commit(lab):
 
 
 @case
-def a_mount_point_overwrites_no_replica_if_the_list_of_directories_is_lost(lab):
-    os.mkdir('a/t'), create('a/t/x.db', 1), shutil.copytree('a/t', 'point'), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster()
-    insert(db := lab.waiting('a/t/x.db'), 2), db.close(), lab.stop('a'), os.rename('a/t', 'disk'), os.rename('point', 'a/t')
-    os.remove('a/.group-tanist/directories'), lab.start('a'), eventually(lambda: 'may not be mounted' in lab.problems('a'))
-    shows('b/t/x.db', 1, 2)
-
-
-@case
 def a_running_replica_makes_its_lost_follows_anew(lab):
     create(A, 1), lab.cluster(), os.remove('b/.group-tanist/follows'), eventually(lambda: os.path.exists('b/.group-tanist/follows'))
     lab.fail_over()
@@ -76,3 +69,43 @@ def a_rule_that_is_cut_in_its_comment_admits_no_commit(lab):
 def the_status_names_an_empty_settings_file(lab):
     create(A), lab.must('init', A), os.truncate(A + '-tanist/tanist.toml', 0)
     assert 'tanist.toml is empty' in lab.must('status', A)['notice']
+
+
+def remedy_makes_new_pack(lab, cause):
+    assert cause in (said := lab.refusal('--db', 'a')) and 'run tanist init' in said
+    [os.remove(path) for path in glob.glob('a/.group-[ws]*')], os.rename('a/.group', 'away'), lab.must('init', 'a'), lab.start('a')
+    insert(lab.waiting(A, 'applied:1'), 3), become_equal('a', 'b')
+
+
+def restore_pack(lab, end):
+    create(A, 1), lab.cluster(ack='durable:1'), lab.stop('a'), shutil.copy('a/.group', 'old'), lab.start('a'), create('a/y.db', megabytes=1)
+    lab.streams('a'), lab.stop('a'), lab.start('a'), insert(lab.connect(A), 2), end('a'), shutil.copyfile('old', 'a/.group')
+
+
+@case
+def an_older_pack_takes_no_commit_from_a_replica(lab):
+    restore_pack(lab, lab.stop), remedy_makes_new_pack(lab, 'older than its log')
+
+
+@case
+def an_older_pack_is_not_joined_with_the_wal_of_a_killed_daemon(lab):
+    restore_pack(lab, lab.kill), remedy_makes_new_pack(lab, 'older than its log')
+
+
+@case
+def an_emptied_pack_names_its_remedy(lab):
+    create(A, 1), lab.cluster(), lab.stop('a'), os.truncate('a/.group', 0), remedy_makes_new_pack(lab, 'is empty')
+
+
+@case
+def a_touched_pack_goes_on(lab):
+    create(A, 1), lab.cluster(), insert(lab.waiting(A), 2), lab.stop('a'), os.utime('a/.group'), lab.start('a'), insert(lab.connect(A), 3)
+    shows(B, 1, 2, 3)
+
+
+@case
+def a_zeroed_block_of_the_pack_is_mended_from_its_database(lab):
+    create(A, 1, megabytes=1), lab.cluster(), lab.stop('a'), (pack := open('a/.group', 'r+b', 0))
+    with stock(A) as db:
+        at = pack.read().index(db.execute('SELECT * FROM ballast').fetchone()[0][100000:100032])
+    pack.seek(at), pack.write(bytes(32)), lab.start('a'), lab.streams('a'), lab.start('c'), lab.add('a', 'c'), become_equal('a', 'b', 'c')

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "replicator/apply/wal_writer.h"
+#include "replicator/log/clean_stop.h"
 #include "replicator/os/notes.h"
 #include "replicator/sqlite/shared_lock.h"
 #include "replicator/sqlite/wal_format.h"
@@ -81,6 +82,38 @@ Status refuse_joined_file(const Layout& layout, const FileStat& file) {
         layout.misfit());
 }
 
+// For a pack without a WAL.
+Result<bool> lacks_last_pages(const std::string& pack, Log& log) {
+    uint64_t images = 0;
+    const auto is_recent = [&](const RecordHeader& record) {
+        return std::exchange(images, images + record.page_count) < kImagesMax;
+    };
+    std::set<Pgno> pages = TANIST_TRY(
+        find_other_pages_of_file(pack, *log.reader(), log.end().position.lsn, is_recent));
+    pages.erase(Pgno(1));
+    return !pages.empty();
+}
+
+// Only the daemon writes a pack, so another content is an accident. A sync would spread it.
+Status check_pack_fits_log(const Layout& layout, Log& log, const FileStat& file) {
+    const auto stop = decode_clean_stop(TANIST_TRY(read_if_there(layout.clean_stop(), 4096)));
+    const bool was_written = stop && stop->log_end == log.end() &&
+                             (stop->db_inode != file.inode || stop->db_bytes != file.bytes ||
+                              stop->db_modified_ns != file.modified_ns);
+    const bool has_wal = TANIST_TRY(stat_if_there(layout.db + "-wal")).bytes > kWalHeaderBytes;
+    const bool differs = TANIST_TRY(is_proved([&]() -> Result<bool> {
+        if (has_wal) return lacks_logged_page(layout.db, log);
+        return was_written ? lacks_last_pages(layout.db, log) : false;
+    }));
+    if (differs) {
+        return corrupt(layout.db +
+                       " is older than its log, or damaged; let a replica take over, or to go on "
+                       "with the databases as they are, move that file away and run tanist init");
+    }
+    // Without the ledger, the packer compares every page with its database.
+    return was_written ? remove_path(layout.ledger()) : ok_status();
+}
+
 }  // namespace
 
 Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
@@ -133,6 +166,7 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     if (!file && file.error().code != Errc::not_found) return file.error();
     if (!file || (file->inode == seen.inode && file->modified_ns == seen.modified_ns))
         return ok_status();
+    if (layout.is_group()) return check_pack_fits_log(layout, log, *file);
     TANIST_TRY(refuse_joined_file(layout, *file));
     // An engine has seen the restore, so the next one sets the WAL aside.
     const Result<Bytes> noted = read_if_there(layout.changed(), 4096);
