@@ -23,9 +23,11 @@ inline std::string directory_part(const std::string& name) {  // "" or "tenants/
     return name.substr(0, name.rfind('/') + 1);
 }
 
-// A durable set of names, one a line. An empty set has no file. corrupt: it is empty or cut.
+// A durable set of names, one a line. An empty set has no file.
 using NameSet = std::set<std::string>;
 Result<NameSet> read_names(const std::string& path);
+// Layout::behind(), for a primary. corrupt: that file is empty or cut.
+Result<NameSet> read_behind(const Layout& group);
 // True while the group's pack is the truth for this database: on a replica, and on a new primary
 // until the file has caught up. Also true if that cannot be read.
 bool follows_pack(const Layout& group, const std::string& name);

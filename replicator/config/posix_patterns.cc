@@ -83,12 +83,13 @@ struct Mark {
     std::vector<std::string> patterns;
 };
 
-// Nothing: the file is absent, or is no mark.
+// Nothing: the file is absent.
 Result<std::optional<Mark>> read_mark(const std::string& path) {
     const Result<Bytes> text = read_unchecked_file(path, 2 * kPatternsBytesMax);
-    if (!text && text.error().code != Errc::not_found) return text.error();
-    const std::vector<std::string> lines = split_lines(text ? std::string(as_text(*text)) : "");
-    if (lines.size() < 3) return std::optional<Mark>();
+    if (!text && text.error().code == Errc::not_found) return std::optional<Mark>();
+    if (!text) return text.error();
+    const std::vector<std::string> lines = split_lines(std::string(as_text(*text)));
+    if (lines.size() < 3 || !check_lines(path, *text, "")) return corrupt(path + " is damaged");
     return std::optional(Mark{lines[0], lines[1], {lines.begin() + 2, lines.end()}});
 }
 
@@ -171,15 +172,23 @@ bool is_marked_apart(const std::string& path, const Layout& file) {
 
 bool follows_pack(const Layout& group, const std::string& name) {
     if (path_exists(group.follows())) return true;
-    const Result<NameSet> behind = read_names(group.behind());
+    const Result<NameSet> behind = read_behind(group);
     return !behind || behind->contains(name);
 }
 
 Result<NameSet> read_names(const std::string& path) {
-    const Result<Bytes> text = read_file(path, kNamesBytesMax);
+    const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
+    const std::vector<std::string> lines = split_lines({text.begin(), text.end()});
+    return NameSet(lines.begin(), lines.end());
+}
+
+Result<NameSet> read_behind(const Layout& group) {
+    const Result<Bytes> text = read_file(group.behind(), kNamesBytesMax);
     if (!text && text.error().code == Errc::not_found) return NameSet();
     if (!text) return text.error();
-    TANIST_TRY(check_lines(path, *text, "before you remove it, look it up in docs/operations.md"));
+    TANIST_TRY(check_lines(group.behind(), *text,
+                           "promote another node, or remove that file to give up the commits that "
+                           "only the pack has"));
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     return NameSet(lines.begin(), lines.end());
 }

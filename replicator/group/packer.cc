@@ -88,7 +88,7 @@ Status Packer::take_files_over() {
         TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
         ledger_ = Ledger(layout_);
     }
-    const Result<NameSet> behind = read_names(layout_.behind());
+    const Result<NameSet> behind = read_behind(layout_);
     const Result<NameSet> directories = read_names(layout_.directories());
     if (!behind || !directories) return behind ? directories.error() : behind.error();
     behind_ = *behind;
@@ -295,7 +295,8 @@ Status Packer::open_pack() {
     TANIST_TRY(pack_->begin_write());
     const std::vector<int64_t> untidy = TANIST_TRY(pack_->untidy());
     untidy_ = {untidy.begin(), untidy.end()};
-    return pack_->set_patterns(watch_.patterns());
+    TANIST_TRY(pack_->set_patterns(watch_.patterns()));
+    return remove_path(layout_.dropped());
 }
 
 Status Packer::pack_what_is_due() {

@@ -155,9 +155,8 @@ Status Packer::accept_directory(const std::string& directory,
         if (!is_here(name) || behind_.contains(name) || !watch_.patterns().match(name))
             return false;
         const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
-        const FileStamp known = ledger_.get(name).place.stamp;
         return !stamp || is_snapshot ||
-               ((is_replaced || known != FileStamp()) && stamp->identity() != known.identity());
+               (is_replaced && stamp->identity() != ledger_.get(name).place.stamp.identity());
     };
     const std::string entry = directory + birth + TANIST_TRY(subvolume_of(path));
     const Status known = check_directory(directory);

@@ -359,6 +359,7 @@ void Unpacker::take_from_backlog(const std::string& name) {
 Status Unpacker::find_changes() {
     Patterns patterns = TANIST_TRY(pack_->patterns());
     if (!watch_ || watch_->patterns() != patterns) {
+        TANIST_TRY(remove_path(layout_.dropped()));
         TANIST_TRY(patterns.write(layout_));  // the extension must know a file before it exists
         watch_.emplace(layout_.root(), std::move(patterns), false);
         return scan(false);

@@ -251,7 +251,7 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
                        "restore_if_missing, or remove " +
                        layout.directory);
     }
-    if (const NameSet behind = TANIST_TRY(read_names(layout.behind())); !behind.empty()) {
+    if (const NameSet behind = TANIST_TRY(read_behind(layout)); !behind.empty()) {
         return refused(layout.path_of(*behind.begin()) +
                        " may lack commits that only the pack had; put the pack back, promote "
                        "another node, or give those commits up by removing " +
@@ -297,7 +297,10 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
     const bool has_own = path_exists(layout.patterns()) && !path_exists(layout.follows()) &&
                          (own || own.error().code != Errc::corrupt);
     if (has_own && (!own || !path_exists(layout.db))) return own;
-    Patterns all = TANIST_TRY(patterns_in(api, layout.db));
+    const Result<Patterns> packed = patterns_in(api, layout.db);
+    if (!packed)
+        return has_own && is_damage(packed.error()) ? own : packed;  // the packer reports it
+    Patterns all = *packed;
     if (has_own) {
         const Patterns kept = all.without(TANIST_TRY(read_names(layout.dropped())));
         all = TANIST_TRY(own->with(kept));

@@ -142,7 +142,7 @@ struct Layout {
     std::string led() const { return directory + "/led"; }
     std::string engine_log() const { return directory + "/engine.log"; }
     std::string patterns() const { return directory + "/patterns"; }
-    // The pack's patterns that `tanist init` has left out last.
+    // The pack's patterns that `tanist init` has left out, until a daemon runs.
     std::string dropped() const { return directory + "/dropped"; }
     std::string requests() const { return directory + "/requests"; }
     std::string ledger() const { return directory + "/ledger"; }

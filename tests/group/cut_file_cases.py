@@ -71,6 +71,19 @@ def the_status_names_an_empty_settings_file(lab):
     assert 'tanist.toml is empty' in lab.must('status', A)['notice']
 
 
+@case
+def a_pattern_that_has_come_back_is_no_longer_dropped(lab):
+    two_kinds(lab), lab.kill('a'), lab.must('init', 'a', '--drop', '--pattern', '*.sqlite'), lab.fail_over(), lab.start('a'), lab.streams('b')
+    lab.fail_over('b', 'a'), lab.start('b'), lab.streams('a'), lab.stop('a'), PATTERNS.write_text('*.sqlite\n'), lab.start('a'), lab.streams('a')
+    assert values(B) == [1] and '*.db' in PATTERNS.read_text()
+
+
+@case
+def an_emptied_list_that_is_not_needed_stops_no_node(lab):
+    create(A, 1), lab.cluster(), lab.stop('a'), lab.stop('b'), open('b/.group-tanist/differing', 'w'), open('a/.group-tanist/directories', 'w')
+    lab.start('b'), lab.start('a'), insert(lab.connect(A), 2), shows(B, 1, 2)
+
+
 def remedy_makes_new_pack(lab, cause):
     assert cause in (said := lab.refusal('--db', 'a')) and 'run tanist init' in said
     [os.remove(path) for path in glob.glob('a/.group-[ws]*')], os.rename('a/.group', 'away'), lab.must('init', 'a'), lab.start('a')
@@ -109,3 +122,9 @@ def a_zeroed_block_of_the_pack_is_mended_from_its_database(lab):
     with stock(A) as db:
         at = pack.read().index(db.execute('SELECT * FROM ballast').fetchone()[0][100000:100032])
     pack.seek(at), pack.write(bytes(32)), lab.start('a'), lab.streams('a'), lab.start('c'), lab.add('a', 'c'), become_equal('a', 'b', 'c')
+
+
+@case
+def an_emptied_mark_keeps_its_directory_closed(lab):
+    os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), os.rename('a/t', 'apart'), os.truncate('apart/.group-part', 0)
+    assert 'apart from its group' in why_not_opened(lab, 'apart/x.db')
