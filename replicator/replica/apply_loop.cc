@@ -318,6 +318,10 @@ Result<std::string> ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
     const LogStat stat = shared_.log->stat();
     const Lsn lsn = at.position.lsn;
     if (at == stat.base || at == stat.end) return std::string();
+    if (lsn < stat.base.position.lsn && shared_.applies_late())
+        return corrupt(shared_.layout.log() +
+                       " has lost its oldest records; move it away to sync "
+                       "this replica, which ends its lag");
     if (lsn <= stat.base.position.lsn) return std::string("the log begins after the database");
     if (lsn >= stat.end.position.lsn) return std::string("the database is ahead of the log");
     const RecordHeader header = TANIST_TRY(reader_->header_of(lsn));

@@ -125,6 +125,15 @@ def a_zeroed_block_of_the_pack_is_mended_from_its_database(lab):
 
 
 @case
+def a_held_replica_that_lost_its_oldest_records_keeps_its_state(lab):
+    create(A, 1), lab.cluster(), lab.stop('b'), lab.set('b', log_segment_bytes='64KiB'), lab.start('b'), lab.must('hold', 'b'), (db := lab.waiting(A))
+    [db.execute('INSERT INTO ballast VALUES(randomblob(40000))') for _ in range(6)], lab.stop('b')
+    [os.remove(path) for path in sorted(glob.glob('b/.group-tanist/log/0*'))[:2]]
+    assert 'lost its oldest records' in lab.refusal('--db', 'b', '--listen', lab.endpoint('b'))
+    os.rename('b/.group-tanist/log', 'away'), lab.start('b'), lab.must('hold', 'b', '--release'), become_equal('a', 'b')
+
+
+@case
 def an_emptied_mark_keeps_its_directory_closed(lab):
     os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), os.rename('a/t', 'apart'), os.truncate('apart/.group-part', 0)
     assert 'apart from its group' in why_not_opened(lab, 'apart/x.db')
