@@ -10,6 +10,7 @@ from remembered_cases import shell
 from sync_cases import A, B, set_up, start
 from verify_cases import damage_primary, ends_with, restart_a_day_later
 from voter_cases import elect
+from waiting_cases import three_nodes
 
 
 @case
@@ -155,3 +156,12 @@ def an_unreadable_control_block_lets_no_needed_voter_go(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         os.symlink('0 open:*/control', 'fails')
         assert 'error' in lab.tanist('members', 'remove', first, second)
+
+
+@case
+def a_failed_stat_spreads_no_damage_of_the_primary(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        damage_primary(lab), (sound := digest(B))
+    for _ in each_failure('stat:*/a/x.db'):
+        lab.tanist('verify', A), eventually(lambda: not os.path.exists(A + '-wal'))  # the next one attaches again
+    assert 'written past SQLite' not in open('a.log').read() and digest(B) == sound

@@ -46,11 +46,16 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     volatile void* region = TANIST_TRY(handle.region(0, false));
     if (region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
     state->index = region;
-    state->index_inode = inode_at(handle.path() + "-shm");
-    state->db_inode = inode_at(handle.path());
+    // A failed call must not make the files look replaced later.
+    const auto inode_of = [](const std::string& path) -> Result<uint64_t> {
+        const uint64_t inode = TANIST_TRY(stat_if_there(path)).inode;
+        return inode == 0 ? kNoInode : inode;
+    };
+    state->index_inode = TANIST_TRY(inode_of(handle.path() + "-shm"));
+    state->db_inode = TANIST_TRY(inode_of(handle.path()));
     const std::string birth = birth_of(handle.path() + "-wal");
     state->wal_birth = hash64(view_of(birth.empty() ? options.wal_birth : birth));
-    state->wal_inode = inode_at(handle.path() + "-wal");
+    state->wal_inode = TANIST_TRY(inode_of(handle.path() + "-wal"));
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.
     for (int tries = 0; tries < kPinTries && !state->pin.held(); ++tries) {
