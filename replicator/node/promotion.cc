@@ -263,6 +263,9 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     plan.promises_itself = follows_another(own);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
+        if (answer.is_incomplete)
+            plan.unsafe.push_back(answer.endpoint +
+                                  " runs, and cannot read its state; see its status");
         if (!answer.reached) continue;
         warn_of_incomplete_fence(plan, answer);
         if (follows_another(answer)) plan.promising.push_back(members[i]);

@@ -159,6 +159,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json json = parse_json(status);
     if (!json.is_object()) return;
     into.reached = true;
+    into.is_incomplete = !json.contains("log");
     into.cluster = text(json, "cluster");
     into.group = text(json, "group");
     into.role = text(json, "role");

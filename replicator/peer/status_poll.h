@@ -18,6 +18,7 @@ namespace tanist {
 struct PolledStatus {
     std::string endpoint;
     bool reached = false;
+    bool is_incomplete = false;  // the member could not read its own state
     Status asked = ok_status();  // an error of this node kept it from asking
     bool runs = false;           // a process has greeted, even if it did not admit this node
     std::string obstacle;        // why it was not reached; "": it was silent

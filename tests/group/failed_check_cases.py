@@ -159,6 +159,15 @@ def an_unreadable_control_block_lets_no_needed_voter_go(lab):
 
 
 @case
+def a_member_that_cannot_read_its_state_lets_no_promotion_pass(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1)
+    for file in 'a/*/node', 'c/*/control':
+        os.symlink('0 open:*/' + file, 'fails'), (plan := lab.must('promote', B, '--dry-run')['plan']), os.remove('fails')
+        assert 'cannot read its state' in str(plan['unsafe'])
+
+
+@case
 def a_failed_stat_spreads_no_damage_of_the_primary(lab):
     with lab.failing_disk(CALL_FAILS='fails'):
         damage_primary(lab), (sound := digest(B))
