@@ -137,3 +137,9 @@ def a_held_replica_that_lost_its_oldest_records_keeps_its_state(lab):
 def an_emptied_mark_keeps_its_directory_closed(lab):
     os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), os.rename('a/t', 'apart'), os.truncate('apart/.group-part', 0)
     assert 'apart from its group' in why_not_opened(lab, 'apart/x.db')
+
+
+@case
+def emptied_facts_do_not_say_that_nothing_diverged(lab):
+    os.truncate(f'{A}-tanist/diverged/{lose_commit(lab)}/facts', 0)
+    assert 'may have commits' in str(lab.tanist('diverged', 'list', A))

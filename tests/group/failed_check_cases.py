@@ -174,3 +174,19 @@ def a_failed_stat_spreads_no_damage_of_the_primary(lab):
     for _ in each_failure('stat:*/a/x.db'):
         lab.tanist('verify', A), eventually(lambda: not os.path.exists(A + '-wal'))  # the next one attaches again
     assert 'written past SQLite' not in open('a.log').read() and digest(B) == sound
+
+
+def lose_commit(lab):
+    create(A, 1), set_up(lab), lab.kill('b'), (db := lab.connect(A)).executescript('INSERT INTO t VALUES(77); SELECT tanist_position()')
+    db.close(), lab.kill('a'), start(lab, 'b'), lab.fail_over(new=B), start(lab, 'a'), become_equal('b', 'a')
+    return eventually(lambda: lab.must('diverged', 'list', A)['diverged'])[0]['name']
+
+
+@case
+def a_failed_read_drops_no_row_of_an_export(lab):
+    name = lose_commit(lab)
+    for nth in each_failure('read:*/diverged/*/log/0*'):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            said = lab.tanist('diverged', 'export', A, name, f'{nth}.db')
+        with stock(f'{nth}.db') as out:
+            assert 'error' in said or (77,) in out.execute('SELECT here FROM tanist_row').fetchall()

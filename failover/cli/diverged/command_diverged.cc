@@ -22,6 +22,10 @@ namespace {
 // A field that the file lacks keeps its value here. The others are not shown.
 Result<Json> read_facts(const std::string& path, const std::string& name) {
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
+    if (std::ranges::count(entries, "commits", &TomlEntry::key) == 0) {
+        return corrupt(path + " is damaged, and its tail may have commits; move " +
+                       directory_of(path) + " away, and read its log with: tanist log dump");
+    }
     Json facts{{"name", name},       {"common", ""},  {"common_proved", true}, {"end", ""},
                {"commits", 0},       {"bytes", 0},    {"saved_unix_ns", 0},    {"primary", ""},
                {"primary_epoch", 0}, {"database", ""}};

@@ -89,10 +89,10 @@ struct SavedPages {
         return ok_status();
     }
     // Requires: `last` has the page.
-    std::optional<Bytes> image(uint32_t pgno) const {
+    Result<Bytes> image(uint32_t pgno) const {
         const auto& [record, index] = last.at(pgno);
         Bytes page(record.page_bytes);
-        if (!reader->read_image(record, index, page)) return std::nullopt;
+        TANIST_TRY(reader->read_image(record, index, page));
         return page;
     }
 };
@@ -111,29 +111,37 @@ SavedPages read_context(const std::string& directory, const std::string& key_fil
 // Both histories: `here` with the discarded commits, `now` as in the present database.
 class TwoHistories {
   public:
-    TwoHistories(const SavedPages& tail, SavedPages context, PageReader& present)
-        : tail_(tail), context_(std::move(context)), present_(present) {}
+    // A page that cannot be read counts as absent, so the rows are wrong. `reads` gets that error.
+    TwoHistories(const SavedPages& tail, SavedPages context, PageReader& present, Status& reads)
+        : tail_(tail), context_(std::move(context)), present_(present), reads_(reads) {}
 
     bool has_context() const { return !context_.last.empty(); }
     bool is_saved(uint32_t pgno) const {
         return tail_.last.contains(pgno) || context_.last.contains(pgno);
     }
     std::optional<Bytes> now(uint32_t pgno) const {
-        if (pgno > present_.db_pages()) return std::nullopt;
+        if (pgno == 0 || pgno > present_.db_pages()) return std::nullopt;
         Bytes page(present_.page_bytes());
-        if (!present_.read(pgno, page)) return std::nullopt;
-        return page;
+        const Status read = present_.read(pgno, page);
+        return if_read(read ? Result<Bytes>(std::move(page)) : read.error());
     }
     // A page that was not saved is read from the present database.
     std::optional<Bytes> here(uint32_t pgno) const {
-        if (tail_.last.contains(pgno)) return tail_.image(pgno);
-        return context_.last.contains(pgno) ? context_.image(pgno) : now(pgno);
+        if (tail_.last.contains(pgno)) return if_read(tail_.image(pgno));
+        return context_.last.contains(pgno) ? if_read(context_.image(pgno)) : now(pgno);
     }
 
   private:
+    std::optional<Bytes> if_read(Result<Bytes> page) const {
+        if (page) return std::move(*page);
+        reads_ = page.error();
+        return std::nullopt;
+    }
+
     const SavedPages& tail_;
     const SavedPages context_;
     PageReader& present_;
+    Status& reads_;
 };
 
 // A scratch database that yields the columns of one table. The table's SQL is never run, because
@@ -331,14 +339,16 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(out->run("PRAGMA journal_mode=OFF"));
     TANIST_TRY(out->run(kSchema));
     TANIST_TRY(out->run("BEGIN"));
-    const TwoHistories pages(tail, read_context(directory + "/context", key_file), present);
+    Status reads = ok_status();
+    const TwoHistories pages(tail, read_context(directory + "/context", key_file), present, reads);
     const auto at_gap = [&](const LastImages& changed, Lsn lsn) {
-        return write_earlier(*out, pages, {tail, {}, present}, changed, lsn);
+        return write_earlier(*out, pages, {tail, {}, present, reads}, changed, lsn);
     };
     TANIST_TRY(write_commits(*out, *tail.log, tail.last, at_gap));
     std::set<uint32_t> understood;
     TANIST_TRY(write_rows(*out, pages, tail.last, understood));
     TANIST_TRY(write_pages(*out, pages, tail.last, understood));
+    TANIST_TRY(reads);
     TANIST_TRY(out->run(kDropRepeated));
     TANIST_TRY(out->run("COMMIT"));
     out.reset();
