@@ -185,5 +185,7 @@ def a_leader_that_cannot_take_its_new_key_becomes_a_replica(lab):
 def a_failed_read_makes_no_former_settings_look_newer(lab):
     start(lab, 'b', '--archive', lab.folder + '/one'), lab.stop('b')
     with lab.failing_disk(CALL_FAILS='fails'):
-        os.symlink('1 open:*b/*/archive-rule', 'fails'), start(lab, 'b', '--archive', lab.folder + '/two')
+        os.symlink('1 open:*b/*/archive-rule', 'fails')
+        assert 'archive-rule' in lab.refusal('--db', B, '--archive', lab.folder + '/two')
+    start(lab, 'b', '--archive', lab.folder + '/two')
     assert os.path.lexists('fails.seen') and '/two' in open(B + '-tanist/archive-rule').read()
