@@ -59,6 +59,7 @@ Result<std::string> extract_copy(const GroupCopy& copy, const std::string& direc
     }
     if (copy.only.empty()) TANIST_TRY(mark_restored_group(directory));
     TANIST_TRY(remove_path(pack));
+    TANIST_TRY(remove_wal_of(pack));
     TANIST_TRY(copy.only.empty() ? rename_path(directory, copy.out)
                                  : rename_to_new(directory + "/" + copy.only, copy.out));
     TANIST_TRY(sync_directory(directory_of(copy.out)));

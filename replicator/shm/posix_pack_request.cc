@@ -101,6 +101,8 @@ std::optional<Lsn> PackQuestion::await(const Control& control, Nanos patience) {
 std::vector<GroupProblem> read_group_problems(const Layout& layout) {
     std::vector<GroupProblem> problems;
     const Result<Bytes> bytes = read_file(layout.problems(), 64u << 20);
+    if (!bytes && bytes.error().code != Errc::not_found)
+        return {{".problems", bytes.error().message}};
     for (ByteReader in(bytes ? ByteView(*bytes) : ByteView()); in.ok() && in.left() > 0;)
         problems.push_back({in.text(UINT16_MAX), in.text(UINT16_MAX)});
     return problems;

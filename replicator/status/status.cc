@@ -526,7 +526,7 @@ Json status_document(const Layout& layout) {
         add_live(json, *control, layout, node->role);
     } else {
         const bool absent = control.error().code == Errc::not_found;
-        add_problem(json, "stopped",
+        add_problem(json, absent ? "stopped" : "directory",
                     absent ? stopped_advice(layout, node->role, json.contains("superseded_by"))
                            : control.error().message);
     }

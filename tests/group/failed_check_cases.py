@@ -176,6 +176,14 @@ def a_failed_stat_spreads_no_damage_of_the_primary(lab):
     assert 'written past SQLite' not in open('a.log').read() and digest(B) == sound
 
 
+@case
+def a_failed_call_gives_no_old_backup_without_a_warning(lab):
+    create(A, 1), set_up(lab), lab.must('hold', B), insert(lab.waiting(A), 2)
+    for nth in each_failure('open:*/node'):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            assert 'error' in (said := lab.tanist('backup', B, f'{nth}.db')) or said['warning']
+
+
 def lose_commit(lab):
     create(A, 1), set_up(lab), lab.kill('b'), (db := lab.connect(A)).executescript('INSERT INTO t VALUES(77); SELECT tanist_position()')
     db.close(), lab.kill('a'), start(lab, 'b'), lab.fail_over(new=B), start(lab, 'a'), become_equal('b', 'a')
@@ -190,3 +198,20 @@ def a_failed_read_drops_no_row_of_an_export(lab):
             said = lab.tanist('diverged', 'export', A, name, f'{nth}.db')
         with stock(f'{nth}.db') as out:
             assert 'error' in said or (77,) in out.execute('SELECT here FROM tanist_row').fetchall()
+
+
+def doctor_stays_unclean(lab, target, pattern):
+    for _ in each_failure(pattern):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            assert 'error' in (said := lab.tanist('doctor', target)) or said['fail']
+
+
+@case
+def a_failed_call_hides_no_problem_of_a_group(lab):
+    create(A), lab.cluster(), pathlib.Path('a/bad.db').write_bytes(b'junk' * 2000), eventually(lambda: lab.databases('a')['problems'])
+    doctor_stays_unclean(lab, 'a', 'open:*/problems')
+
+
+@case
+def a_failed_call_hides_no_difference_from_the_doctor(lab):
+    damage_primary(lab), lab.tanist('verify', A), doctor_stays_unclean(lab, A, 'open:*/control')

@@ -23,6 +23,7 @@ std::string why_behind(const Layout& node, const Json& status) {
     const std::string role = text(status, "role");
     const bool answers = flag(at(status, "engine"), "answers");
     if (role == "fenced") return "is fenced";
+    if (role == "unknown" && path_exists(node.node())) return "cannot tell its role";
     if (role != "replica")
         return has_voters(node) && real(status, "lease").value_or(0) <= 0 ? "has no lease" : "";
     if (flag(at(status, "late"), "held")) return "is held";
@@ -76,7 +77,8 @@ std::string warning_of(const Layout& layout) {
                "repeat this when it takes writes";
     if (file && text(status, "role") == "replica") {
         for (const auto& [name, sentence] : read_group_problems(node)) {
-            if (name == file->name || name == ".") return "the copy may be old: " + sentence;
+            if (name == file->name || name == "." || name == ".problems")
+                return "the copy may be old: " + sentence;
         }
     }
     return text(at(status, "problems"), "differs");
