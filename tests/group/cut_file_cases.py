@@ -117,11 +117,12 @@ def a_touched_pack_goes_on(lab):
 
 
 @case
-def a_zeroed_block_of_the_pack_is_mended_from_its_database(lab):
+def a_zeroed_block_of_the_pack_is_reported_and_has_a_remedy(lab):
     create(A, 1, megabytes=1), lab.cluster(), lab.stop('a'), (pack := open('a/.group', 'r+b', 0))
     with stock(A) as db:
         at = pack.read().index(db.execute('SELECT * FROM ballast').fetchone()[0][100000:100032])
-    pack.seek(at), pack.write(bytes(32)), lab.start('a'), lab.streams('a'), lab.start('c'), lab.add('a', 'c'), become_equal('a', 'b', 'c')
+    pack.seek(at), pack.write(bytes(32)), lab.start('a'), eventually(lambda: 'differed from the pack' in lab.problems('a'))
+    os.utime(A), lab.start('c'), lab.add('a', 'c'), become_equal('a', 'b', 'c')
 
 
 @case

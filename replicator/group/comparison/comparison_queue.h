@@ -7,7 +7,7 @@
 // names describe them all. Layout::comparing() keeps the queue for the next daemon, in any role:
 //   magic; the first and the last of those names, or "" twice;
 //   each other file's name and its compared pages as u32; hash64 of all that.
-// That file exists only while the queue has a turn.
+// That file exists only while the queue has a turn. With any other content, all files wait.
 #pragma once
 
 #include <map>

@@ -110,8 +110,8 @@ Status check_pack_fits_log(const Layout& layout, Log& log, const FileStat& file)
                        " is older than its log, or damaged; let a replica take over, or to go on "
                        "with the databases as they are, move that file away and run tanist init");
     }
-    // Without the ledger, the packer compares every page with its database.
-    return was_written ? remove_path(layout.ledger()) : ok_status();
+    // The packer then compares every database with the pack, and reports a difference.
+    return was_written ? replace_file(layout.comparing(), {}) : ok_status();
 }
 
 }  // namespace
