@@ -159,6 +159,7 @@ Status Packer::restore_own_files() {
     if (control_.was_removed()) return ok_status();  // this daemon ends or starts again
     if (!path_exists(layout_.requests()))
         requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
+    if (pack_) TANIST_TRY(remove_path(layout_.dropped()));  // a round has stored the patterns
     return watch_.patterns().restore(layout_);
 }
 
@@ -295,8 +296,7 @@ Status Packer::open_pack() {
     TANIST_TRY(pack_->begin_write());
     const std::vector<int64_t> untidy = TANIST_TRY(pack_->untidy());
     untidy_ = {untidy.begin(), untidy.end()};
-    TANIST_TRY(pack_->set_patterns(watch_.patterns()));
-    return remove_path(layout_.dropped());
+    return pack_->set_patterns(watch_.patterns());
 }
 
 Status Packer::pack_what_is_due() {
