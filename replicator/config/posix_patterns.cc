@@ -89,7 +89,9 @@ Result<std::optional<Mark>> read_mark(const std::string& path) {
     if (!text && text.error().code == Errc::not_found) return std::optional<Mark>();
     if (!text) return text.error();
     const std::vector<std::string> lines = split_lines(std::string(as_text(*text)));
-    if (lines.size() < 3 || !check_lines(path, *text, "")) return corrupt(path + " is damaged");
+    TANIST_TRY(check_lines(path, lines.size() < 3 ? ByteView() : ByteView(*text),
+                           "restart its group's daemon, or if this directory has left the group, "
+                           "remove that file"));
     return std::optional(Mark{lines[0], lines[1], {lines.begin() + 2, lines.end()}});
 }
 
@@ -152,8 +154,9 @@ std::vector<std::string> names_on_the_way(std::string name) {
 
 // Whether the mark at `path` is true of its directory, and covers `file`. A process that cannot
 // read or check the mark must not bypass the group's gate.
-bool is_marked_apart(const std::string& path, const Layout& file) {
+Result<bool> is_marked_apart(const std::string& path, const Layout& file) {
     const Result<std::optional<Mark>> read = read_mark(path);
+    if (!read && read.error().code == Errc::corrupt) return read.error();
     if (!read || !*read) return !read;
     const Mark& mark = **read;
     std::string above = directory_of(path);
@@ -347,7 +350,8 @@ Status refuse_hidden_group(const Layout& file) {
     if (!is_set_up && may_be_transient(is_set_up.error())) return is_set_up.error();
     if (!is_set_up || *is_set_up) return ok_status();
     // In a shared directory, a planted mark must not stop the files of others.
-    if (TANIST_TRY(stat_path(directory)).owner != mark->owner || !is_marked_apart(path, file))
+    if (TANIST_TRY(stat_path(directory)).owner != mark->owner ||
+        !TANIST_TRY(is_marked_apart(path, file)))
         return ok_status();
     return refused(directory + " was mounted or moved apart from its group; use it below the " +
                    "group's directory, or, if it has left the group, remove " + path);

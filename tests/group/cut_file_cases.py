@@ -137,7 +137,7 @@ def a_held_replica_that_lost_its_oldest_records_keeps_its_state(lab):
 @case
 def an_emptied_mark_keeps_its_directory_closed(lab):
     os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), os.rename('a/t', 'apart'), os.truncate('apart/.group-part', 0)
-    assert 'apart from its group' in why_not_opened(lab, 'apart/x.db')
+    assert 'group-part is damaged' in why_not_opened(lab, 'apart/x.db')
 
 
 @case
