@@ -31,7 +31,8 @@ class RetentionClock {
 // from the oldest on. If their removal is cut short, the rest has no gap. Pure.
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now);
-// Removes the expired files, and files that have been unfinished for an hour. `recent` is a listing
+// Removes the expired files, and files that have been unfinished for an hour. That hour must also
+// lie before the store's newest object. `recent` is a listing
 // of `history`. The base that takes their place must pass check_base() first.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
                       UtcTime now, DamagedBases& damaged);

@@ -229,6 +229,8 @@ TEST_CASE_FIXTURE(Archive,
     fs::create_directory(history.where("part"));
     for (const char* end : {"", ".new-17", ".txt"}) REQUIRE(replace_file(part + end, {}));
     const UtcTime now = utc_time_of(file_clock_ns());
+    REQUIRE(remove_expired(history, catalog(), at(0), now + 2h, damaged));  // a wrong clock
+    fs::last_write_time(part + ".txt", fs::last_write_time(part) + 2h);     // the store's clock
     REQUIRE(remove_expired(history, catalog(), at(0), now + 10min, damaged));
     CHECK(list_directory(history.where("part"))->size() == 3);
     REQUIRE(remove_expired(history, catalog(), at(0), now + 2h, damaged));
