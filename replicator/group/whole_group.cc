@@ -238,10 +238,9 @@ Result<std::vector<std::string>> list_files(const Layout& layout, std::string_vi
 }
 
 Status make_pack(const SqliteApi& api, const Layout& layout) {
-    // That note describes the former pack.
-    if (!path_exists(layout.db) || TANIST_TRY(is_there(layout.restoring())))
-        TANIST_TRY(remove_path(layout.clean_stop()));
+    // The note of a clean stop describes the former pack, so a new one must not meet it.
     if (path_exists(layout.db)) {
+        if (TANIST_TRY(is_there(layout.restoring()))) TANIST_TRY(remove_path(layout.clean_stop()));
         TANIST_TRY(remove_path(layout.restoring()));
         return check_pack(api, layout.db);
     }
@@ -268,6 +267,7 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
     if (path_exists(unfinished + "-wal"))
         return Error{Errc::no_space, unfinished + " could not be completed; make room on its disk"};
     TANIST_TRY(remove_wal_of(layout.db));
+    TANIST_TRY(remove_path(layout.clean_stop()));
     TANIST_TRY(rename_to_new(unfinished, layout.db));
     return sync_directory(layout.root());
 }
