@@ -17,7 +17,8 @@ namespace tanist {
 int register_vfs();
 // The name that opens a database with the wrapped VFS alone. Requires: register_vfs() succeeded.
 const char* root_vfs_name();
-bool is_other_vfs(const sqlite3_vfs* vfs);  // than Tanist's
+// True if `vfs` is not Tanist's. It may still be a shim above that one.
+bool is_other_vfs(const sqlite3_vfs* vfs);
 // True if the environment asks to replicate this file, but it was locked before it was known to be
 // a main database.
 bool was_taken_for_attached(const sqlite3_file* file);

@@ -36,7 +36,7 @@ bool writes_journal_after(sqlite3* db, const std::string& path) {
     return false;
 }
 
-// SQLite makes that file before it writes the first one of the commit (vdbeCommit in vdbeaux.c).
+// SQLite makes a super-journal before it commits the first file (vdbeCommit in vdbeaux.c).
 bool has_unseen_super_journal(sqlite3* db, bool (*is_unseen)(const sqlite3_vfs*)) {
     sqlite3_vfs* vfs = nullptr;
     if (!writes_several_files(db) ||

@@ -41,7 +41,7 @@ class Patterns {
     static Result<Patterns> read(const Layout& group);
     // Also moves the marks from the former patterns' directories to the present ones, if it can.
     Status write(const Layout& group) const;
-    Status restore(const Layout& group) const;  // write(), if the file has no or other ones
+    Status restore(const Layout& group) const;  // write(), unless the file has exactly these
     // Puts a mark into one of directories(), for refuse_hidden_group(). The group's own directory
     // needs none.
     Status mark(const Layout& group, const std::string& directory) const;

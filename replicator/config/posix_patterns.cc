@@ -57,9 +57,8 @@ std::vector<std::string> split_lines(const std::string& text) {
 }
 
 // Tanist writes no such file without a line. A cut or zero-filled one must not pass for a list.
-Status check_lines(const std::string& path, ByteView text, const std::string& remedy) {
-    if (as_text(text).ends_with('\n') && std::ranges::count(text, 0) == 0) return ok_status();
-    return corrupt(path + " is damaged; " + remedy);
+bool has_whole_lines(ByteView text) {
+    return as_text(text).ends_with('\n') && std::ranges::count(text, 0) == 0;
 }
 
 bool fits(const std::string& pattern, const std::string& name) {
@@ -89,9 +88,11 @@ Result<std::optional<Mark>> read_mark(const std::string& path) {
     if (!text && text.error().code == Errc::not_found) return std::optional<Mark>();
     if (!text) return text.error();
     const std::vector<std::string> lines = split_lines(std::string(as_text(*text)));
-    TANIST_TRY(check_lines(path, lines.size() < 3 ? ByteView() : ByteView(*text),
-                           "restart its group's daemon, or if this directory has left the group, "
-                           "remove that file"));
+    if (lines.size() < 3 || !has_whole_lines(*text)) {
+        return corrupt(path +
+                       " is damaged; restart its group's daemon, or if this directory has "
+                       "left the group, remove that file");
+    }
     return std::optional(Mark{lines[0], lines[1], {lines.begin() + 2, lines.end()}});
 }
 
@@ -189,9 +190,11 @@ Result<NameSet> read_behind(const Layout& group) {
     const Result<Bytes> text = read_file(group.behind(), kNamesBytesMax);
     if (!text && text.error().code == Errc::not_found) return NameSet();
     if (!text) return text.error();
-    TANIST_TRY(check_lines(group.behind(), *text,
-                           "promote another node, or remove that file to give up the commits that "
-                           "only the pack has"));
+    if (!has_whole_lines(*text)) {
+        return corrupt(group.behind() +
+                       " is damaged; promote another node, or remove that file to "
+                       "give up the commits that only the pack has");
+    }
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     return NameSet(lines.begin(), lines.end());
 }
@@ -240,7 +243,8 @@ Result<Patterns> Patterns::read(const Layout& group) {
     const bool is_copy = !path_exists(group.patterns()) && path_exists(of_copy);
     const std::string path = is_copy ? of_copy : group.patterns();
     const Result<Bytes> lines = read_file(path, kPatternsBytesMax);
-    if (lines) TANIST_TRY(check_lines(path, *lines, "start the daemon, or remove that file"));
+    if (lines && !has_whole_lines(*lines))
+        return corrupt(path + " is damaged; start the daemon, or remove that file");
     if (lines) return parse({lines->begin(), lines->end()});
     if (lines.error().code != Errc::not_found) return lines.error();
     return of({kDefaults.begin(), kDefaults.end()});

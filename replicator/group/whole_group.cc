@@ -107,8 +107,7 @@ Status refuse_wals(const Layout& layout) {
                    " may have later commits; put its database back, or move it away");
 }
 
-// True for the pack of a replica or of a fenced node.
-// A damaged pack has no mark.
+// True for the pack of a replica or of a fenced node. A damaged pack has no mark.
 Result<bool> is_marked_pack(const SqliteApi& api, const Layout& layout) {
     FileView view(api, layout.db);
     for (const Instant give_up = boot_now() + 1s;; pause_for(10ms)) {

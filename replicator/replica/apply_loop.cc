@@ -275,9 +275,9 @@ void ApplyLoop::need_sync(const std::string& reason) {
 void ApplyLoop::maintain_former_readers() {
     const bool is_read = former_file_.is_open() && former_file_.others();
     // New readers may come before the sync.
-    if (const uint64_t owner = intent_.inode(); !syncing_ &&
-                                                (!applier_ || owner != database_.inode) &&
-                                                take_over_wal() && intent_.inode() != owner) {
+    const uint64_t owner = intent_.inode();
+    const bool awaits_wal = !syncing_ && (!applier_ || owner != database_.inode);
+    if (awaits_wal && take_over_wal() && intent_.inode() != owner) {
         const Result<std::optional<Intent>> last = intent_.read();
         // If this fails, a restart may copy the whole file.
         if (last && *last && (*last)->syncing) static_cast<void>(intent_.write(**last, false));
@@ -304,13 +304,10 @@ void ApplyLoop::follow_file(SharedLock next) {
 // uses it. False: the next sync must replace file and WAL.
 bool ApplyLoop::take_over_wal() {
     const std::string& db = shared_.layout.db;
-    const uint64_t owner = intent_.inode();
-    if (owner != 0 && owner != inode_at(db) && is_index_used_by_others(db)) return false;
-    if (applier_) {
-        intent_.set_database(db, database_.inode);  // a sync would write to that file
-    } else {
-        intent_.set_database(db);
-    }
+    const uint64_t owner = intent_.inode(), named = inode_at(db);
+    if (owner != 0 && owner != named && is_index_used_by_others(db)) return false;
+    // A sync would write to the applier's file.
+    intent_.set_database(db, applier_ ? database_.inode : named == kNoInode ? 0 : named);
     return true;
 }
 

@@ -206,7 +206,6 @@ std::optional<int> SharedLock::user_by_another_name(const std::string& path) con
     return user.l_pid;
 }
 
-// A connection locks the database before the wal-index, and releases it afterwards.
 bool is_index_used_by_others(const std::string& path) {
     const Result<SharedLock> index = SharedLock::open(path + "-shm");
     if (!index) return index.error().code != Errc::not_found;
