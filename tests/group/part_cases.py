@@ -8,7 +8,7 @@ def archiving(lab):
 
 
 def commit_large(lab):
-    lab.connect(A).executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(40000000)); INSERT INTO t VALUES(2); COMMIT')
+    lab.connect(A).executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(40000000)); INSERT INTO t VALUES(2); COMMIT; SELECT tanist_position()')
 
 
 @case
