@@ -112,7 +112,7 @@ def hang_at(names):
 
 def is_applied_before(lab, names):
     """The hanging replica stores two commits, and may then go on up to those files."""
-    eventually(lambda: len(lab.databases('b')['problems']) == 4)
+    eventually(lambda: sum(one['name'].endswith('.db') for one in lab.databases('b')['problems']) == 4)
     applied = beside(lambda: insert(lab.waiting('a/x.db', 'applied:1'), 1))
     shows('a/x.db', 1), insert(lab.waiting('a/x.db'), 2), hang_at(names), applied.result()
     assert 1 in values('b/x.db')
