@@ -229,8 +229,9 @@ Result<MemberList> read_member_list(const Layout& layout) {
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (!bytes)
         return bytes.error().code == Errc::not_found ? read_old_list(layout, {}) : bytes.error();
-    if (bytes->empty())
-        return corrupt(layout.members() + " is empty; copy that file from another member");
+    // The rest of a first line would pass for an old list without members.
+    if (kListHead.starts_with(as_text(*bytes)))
+        return corrupt(layout.members() + " is cut short; copy that file from another member");
     if (as_text(*bytes).find(kListHead.substr(kListHead.find('#'))) == std::string_view::npos)
         return read_old_list(layout, *bytes);
     Result<MemberList> list = decode_member_list(*bytes);

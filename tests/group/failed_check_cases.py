@@ -122,9 +122,11 @@ def a_failed_stat_begins_no_database_in_an_emptied_file(lab):
 
 
 @case
-def a_former_primary_with_an_emptied_member_list_takes_no_write(lab):
-    create(A), set_up(lab), lab.fail_over(new=B), os.truncate(A + '-tanist/members', 0)
-    assert 'copy that file' in lab.refusal('--db', A) and 'copy that file' in shell(lab, 'INSERT INTO t VALUES(1)')
+def a_former_primary_with_a_cut_member_list_takes_no_write(lab):
+    create(A), set_up(lab), lab.fail_over(new=B)
+    for length in 57, 30, 10, 0:
+        os.truncate(A + '-tanist/members', length)
+        assert 'copy that file' in lab.refusal('--db', A) and 'copy that file' in shell(lab, 'INSERT INTO t VALUES(1)')
 
 
 @case
