@@ -23,7 +23,7 @@ int expect_wal(DatabaseFile& database) noexcept;
 // Finds the database of the WAL that this thread is opening. Null: that connection is not
 // replicated, as one from before the set-up. SQLITE_CANTOPEN: no gate would see the WAL's writes.
 int find_database_of_wal(const std::string& name, DatabaseFile** database);
-// Logs and returns that error. Also for a replicated connection whose WAL was taken for another's.
+// Logs the reason, and returns SQLITE_CANTOPEN. Call it if a replicated database's WAL has no gate.
 int refuse_unseen_wal(const std::string& name) noexcept;
 
 // Opens `name` with `root` and wraps it for `database`, whose main file outlives it. Returns an

@@ -32,8 +32,8 @@ class RetentionClock {
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now);
 // Removes the expired files, and files that have been unfinished for an hour. That hour must also
-// lie before the store's newest object. `recent` is a listing
-// of `history`. The base that takes their place must pass check_base() first.
+// lie before the store's newest object. `recent` is a listing of `history`. The base that replaces
+// the expired files must pass check_base() first.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
                       UtcTime now, DamagedBases& damaged);
 // Reads the whole base. corrupt: it is added to `damaged`.

@@ -27,8 +27,8 @@ Result<std::string> read_rule(const std::string& path) {
     return std::string(as_text(*bytes));
 }
 
-// What tanist.toml had when the rule was written. It is a comment, because earlier versions refuse
-// unknown fields.
+// Returns the line that records the value of `name` in tanist.toml. That line is a comment, because
+// earlier versions refuse unknown fields.
 std::string line_of_file(const Settings& file, const std::string& name) {
     return "# tanist.toml had " + name + " = " + toml_quote(setting_text(file, name)) + "\n";
 }

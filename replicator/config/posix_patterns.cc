@@ -56,7 +56,7 @@ std::vector<std::string> split_lines(const std::string& text) {
     return lines;
 }
 
-// Tanist writes no such file without a line. A cut or zero-filled one must not pass for a list.
+// False for a list that is empty, cut within a line, or zero-filled.
 bool has_whole_lines(ByteView text) {
     return as_text(text).ends_with('\n') && std::ranges::count(text, 0) == 0;
 }

@@ -237,7 +237,7 @@ Result<std::vector<std::string>> list_files(const Layout& layout, std::string_vi
 }
 
 Status make_pack(const SqliteApi& api, const Layout& layout) {
-    // The note of a clean stop describes the former pack, so a new one must not meet it.
+    // The note of a clean stop describes the former pack. With it, a start would refuse a new pack.
     if (path_exists(layout.db)) {
         if (TANIST_TRY(is_there(layout.restoring()))) TANIST_TRY(remove_path(layout.clean_stop()));
         TANIST_TRY(remove_path(layout.restoring()));

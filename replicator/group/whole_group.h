@@ -18,8 +18,8 @@ Result<std::vector<std::string>> list_files(const Layout& layout, std::string_vi
 Status make_pack(const SqliteApi& api, const Layout& layout);
 // invalid: it is missing. version: it is some other database.
 Status check_pack(const SqliteApi& api, const std::string& path);
-// Those of the pack, if their file is lost or damaged, or the node was just promoted. Otherwise
-// those of the file, with those of the pack that were not dropped. Writes them to the file.
+// Returns the file's patterns and the pack's patterns that were not dropped, and writes the file.
+// If that file is lost or damaged, or the node was just promoted, only the pack's patterns count.
 Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout);
 // invalid: the patterns reach into another group.
 Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);

@@ -182,7 +182,7 @@ def a_leader_that_cannot_take_its_new_key_becomes_a_replica(lab):
 
 
 @case
-def a_failed_read_makes_no_former_settings_look_newer(lab):
+def a_start_that_cannot_read_former_settings_is_refused_and_may_be_repeated(lab):
     start(lab, 'b', '--archive', lab.folder + '/one'), lab.stop('b')
     with lab.failing_disk(CALL_FAILS='fails'):
         os.symlink('1 open:*b/*/archive-rule', 'fails')
