@@ -192,8 +192,8 @@ Result<NameSet> read_behind(const Layout& group) {
     if (!text) return text.error();
     if (!has_whole_lines(*text)) {
         return corrupt(group.behind() +
-                       " is damaged; promote another node, or remove that file to "
-                       "give up the commits that only the pack has");
+                       " is damaged; promote another node, or remove that file, which may "
+                       "give up commits that only the pack has");
     }
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     return NameSet(lines.begin(), lines.end());

@@ -94,6 +94,7 @@ Status Packer::take_files_over() {
     behind_ = *behind;
     directories_ = *directories;
     unsaved_tags_ = recorded_tags_ = TANIST_TRY(read_names(layout_.unsaved()));
+    if (!is_promoted) TANIST_TRY(complete_behind());
     // After a failure of the next two steps, the first scan tries again and reports the file.
     if (is_writable() && !is_promoted) static_cast<void>(leave_behind(find_removed_wals()));
     if (is_writable()) static_cast<void>(mark_all());

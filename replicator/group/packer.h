@@ -155,6 +155,7 @@ class Packer {
                   bool pack_failed);
     std::map<std::string, PackedFile> find_removed_wals() const;
     void spare_removed_wals(std::vector<std::string>& to_mark);
+    Status complete_behind();
     Status leave_behind(const std::map<std::string, PackedFile>& files);
     Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();

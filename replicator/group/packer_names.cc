@@ -363,6 +363,32 @@ void Packer::spare_removed_wals(std::vector<std::string>& to_mark) {
                          "it alone: it gets them back when this node leads or follows"));
 }
 
+// The list may have been removed or cut. A file belongs on it if it still has a replica's mark, and
+// the pack has another node's state that the file never had. The ledger may be out of date, so
+// catch_up() saves such a file unless the pack knows its state.
+Status Packer::complete_behind() {
+    const auto pack = Pack::open(api_, layout_.db);
+    if (!pack || !(*pack)->begin_read()) return ok_status();  // the first round reports it
+    NameSet late;
+    for (const auto& [name, known] : ledger_.files()) {
+        if (!known.marked || behind_.contains(name)) continue;
+        const int64_t identity = known.place.stamp.identity();
+        const auto packed = (*pack)->find(name);
+        if (!packed || !*packed || (*packed)->identity == identity ||
+            tag_of_earlier_boot((*packed)->tag) == tag_of_earlier_boot(known.tag))
+            continue;
+        FileView view(api_, layout_.path_of(name));
+        const Result<bool> marked = view.refresh_steadily() ? view.is_marked() : false;
+        if (!marked || !*marked || view.place().stamp.identity() != identity) continue;
+        note(NoteLevel::warning, "a database lacks commits of the pack", {{"name", name}});
+        late.insert(name);
+    }
+    if (late.empty()) return ok_status();
+    behind_.insert(late.begin(), late.end());
+    TANIST_TRY(move_to_list(late, layout_.doubted()));
+    return write_names(layout_.behind(), behind_);
+}
+
 // Closes the gates of files whose WALs were removed. catch_up() saves each file, and gives it the
 // pack's state. Until then this call may be repeated.
 Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {

@@ -144,3 +144,29 @@ def an_emptied_mark_keeps_its_directory_closed(lab):
 def emptied_facts_do_not_say_that_nothing_diverged(lab):
     os.truncate(f'{A}-tanist/diverged/{lose_commit(lab)}/facts', 0)
     assert 'may have commits' in str(lab.tanist('diverged', 'list', A))
+
+
+def promote_with_late_files(lab):
+    create(A, 1), create('a/y.db', 1), lab.cluster(ack='durable:1'), shows(B, 1), shows('b/y.db', 1)
+    with lab.write_lock(B, 'b/y.db'):
+        insert(lab.connect(A), 2), insert(lab.connect('a/y.db'), 2), lab.fail_over()
+        eventually(lambda: not os.path.exists('b/.group-tanist/follows')), lab.kill('b')
+    return pathlib.Path('b/.group-tanist/behind')
+
+
+@case
+def a_removed_list_of_late_files_takes_no_confirmed_commit(lab):
+    promote_with_late_files(lab).unlink(), lab.start('b'), shows(B, 1, 2), shows('b/y.db', 1, 2)
+
+
+@case
+def a_shortened_list_of_late_files_takes_no_confirmed_commit(lab):
+    promote_with_late_files(lab).write_text('x.db\n'), lab.start('b'), shows(B, 1, 2), shows('b/y.db', 1, 2)
+
+
+@case
+def a_late_file_that_has_caught_up_keeps_its_own_commits_after_a_kill(lab):
+    behind = promote_with_late_files(lab)
+    lab.start('b'), eventually(lambda: not behind.exists()), lab.streams('b', 0), lab.kill('b')
+    run(B, 'INSERT INTO t VALUES(3)'), lab.start('b'), lab.streams('b', 0)
+    assert values(B) == [1, 2, 3] and not lab.saved('b')
