@@ -145,7 +145,6 @@ Status Packer::accept_directory(const std::string& directory,
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
     const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };
-    // A mount point may hold the databases as they were before they moved to their disk.
     const bool is_replaced = std::ranges::any_of(directories_, is_here);
     // The files of a snapshot have the identities of their originals.
     const bool is_snapshot = std::ranges::any_of(directories_, [&](const std::string& one) {
@@ -155,8 +154,10 @@ Status Packer::accept_directory(const std::string& directory,
         if (!is_here(name) || behind_.contains(name) || !watch_.patterns().match(name))
             return false;
         const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
-        return !stamp || is_snapshot ||
-               (is_replaced && stamp->identity() != ledger_.get(name).place.stamp.identity());
+        if (!stamp || is_snapshot) return true;
+        // A mount point may hold the databases as they were before they moved to their disk.
+        const KnownFile known = ledger_.get(name);
+        return (is_replaced || known.tag != 0) && stamp->identity() != known.place.stamp.identity();
     };
     const std::string entry = directory + birth + TANIST_TRY(subvolume_of(path));
     const Status known = check_directory(directory);

@@ -11,6 +11,7 @@
 
 #include "replicator/config/trust.h"
 #include "replicator/group/directory.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/running_sync.h"
 
@@ -181,6 +182,16 @@ Status refuse_inner_group(const std::string& root, const std::string& name) {
             return invalid(directory + " is another group; leave it out of the patterns");
     }
     return ok_status();
+}
+
+Result<NameSet> identify_directories(const Layout& layout, const Patterns& patterns) {
+    NameSet lines;
+    for (const std::string& directory : patterns.directories()) {
+        const std::string path = layout.path_of(directory);
+        const std::string birth = directory.empty() ? "" : birth_of(path);
+        if (!birth.empty()) lines.insert(directory + birth + TANIST_TRY(subvolume_of(path)));
+    }
+    return lines;
 }
 
 DirectoryWatch::DirectoryWatch(std::string root, Patterns patterns, bool commits)

@@ -175,7 +175,8 @@ Status Unpacker::hand_over() {
     }
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
-    TANIST_TRY(write_names(layout_.directories(), {}));  // they are of an earlier time as primary
+    const NameSet directories = TANIST_TRY(identify_directories(layout_, watch_->patterns()));
+    TANIST_TRY(write_names(layout_.directories(), directories));
     TANIST_TRY(remove_path(layout_.follows()));
     control_->file_system_failed.store(0);
     return sync_directory(layout_.directory);

@@ -96,6 +96,10 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
             layout.ledger());
     }
     ledger.save();
+    if (TANIST_TRY(read_names(layout.directories())).empty()) {
+        const NameSet directories = TANIST_TRY(identify_directories(layout, *patterns));
+        TANIST_TRY(write_names(layout.directories(), directories));
+    }
     return pack.commit();
 }
 

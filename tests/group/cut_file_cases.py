@@ -170,3 +170,28 @@ def a_late_file_that_has_caught_up_keeps_its_own_commits_after_a_kill(lab):
     lab.start('b'), eventually(lambda: not behind.exists()), lab.streams('b', 0), lab.kill('b')
     run(B, 'INSERT INTO t VALUES(3)'), lab.start('b'), lab.streams('b', 0)
     assert values(B) == [1, 2, 3] and not lab.saved('b')
+
+
+def with_older_mount_point(lab):
+    os.mkdir('a/t'), create('a/t/x.db', 1), shutil.copytree('a/t', 'point'), run('a/t/x.db', 'INSERT INTO t VALUES(2)')
+    lab.must('init', 'a', '--pattern', 't/*.db')
+
+
+def unmount_and_start(lab):
+    os.rename('a/t', 'disk'), os.rename('point', 'a/t'), lab.start('a'), eventually(lambda: 'may not be mounted' in lab.problems('a'))
+
+
+@case
+def a_lost_list_of_directories_ships_no_older_database(lab):
+    with_older_mount_point(lab), lab.cluster(), lab.stop('a'), os.remove('a/.group-tanist/directories'), unmount_and_start(lab)
+    assert values('b/t/x.db') == [1, 2]
+
+
+@case
+def the_first_daemon_notices_a_disk_that_was_unmounted_since_init(lab):
+    with_older_mount_point(lab), unmount_and_start(lab)
+
+
+@case
+def a_database_may_be_replaced_between_init_and_the_first_daemon(lab):
+    with_older_mount_point(lab), os.rename('point/x.db', 'a/t/x.db'), lab.cluster(), shows('b/t/x.db', 1)
