@@ -70,6 +70,15 @@ const HistorySpan* parent_of(const std::vector<HistorySpan>& spans, const Histor
     return parent == spans.end() ? nullptr : &*parent;
 }
 
+bool descends_from(const std::vector<HistorySpan>& spans, const HistorySpan& descendant,
+                   const HistorySpan& ancestor) {
+    const HistorySpan* next = &descendant;
+    for (size_t step = 0; next != nullptr && step < spans.size(); ++step) {
+        if ((next = parent_of(spans, *next)) == &ancestor) return true;
+    }
+    return false;
+}
+
 // A history whose origin is damaged may be of any database.
 bool may_be_of(const HistorySpan& span, const std::string& database) {
     return span.origin.names(database) || span.origin.database.empty();
@@ -174,6 +183,14 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                 ? "two clusters wrote to this archive at the same time"
                                 : nullptr;
         if (other != last && doubt != nullptr) return refuse_choice(doubt, *last, *other);
+    }
+    // If a history has expired and its machine boots again, it begins anew after its descendants.
+    // One of those descends from it directly, or they are unrelated.
+    for (const HistorySpan& child : spans) {
+        if (child.origin.parent != last->history.group() || &child == last ||
+            child.origin.began > last->origin.began || descends_from(spans, *last, child))
+            continue;
+        return refuse_choice("a former cluster has written to this archive again", *last, child);
     }
     return last;
 }

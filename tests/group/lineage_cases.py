@@ -212,3 +212,23 @@ def a_restore_to_a_time_says_that_a_successor_which_had_just_synced_has_discarde
     then = lab.must('restore', 'archive', '--dry-run')['time']
     start(lab, 'b'), lab.fail_over(new='b/x.db'), commit(lab, 'b', 5)
     assert 'discarded' in str(lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks'])
+
+
+def serve_filled(lab, *options):
+    lab.nodes['a'] = lab.daemon('a/x.db', *filling(lab), '--archive-every', '20ms', *options)
+
+
+def move_to_new_machine(lab, *options):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), os.rename('a', 'old'), os.mkdir('a'), serve_filled(lab, *options), commit(lab, 'a', 2)
+
+
+def return_to_old_machine(lab):
+    lab.stop('a'), os.rename('a', 'new'), os.rename('old', 'a')
+
+
+@case
+def an_old_machine_that_boots_after_its_history_expired_does_not_become_the_backup(lab):
+    move_to_new_machine(lab, '--keep', '1s'), eventually(lambda: commit(lab, 'a', 3) and len(glob.glob('archive/*/base/*')) == 1)
+    (successor,), _ = glob.glob('archive/*/base'), return_to_old_machine(lab)
+    serve_filled(lab, '--keep', '1s'), has_problem(lab, 'a', 'former cluster')
+    assert 'former cluster' in str(lab.tanist('restore', 'archive', 'out.db')) and os.listdir(successor)
