@@ -202,6 +202,18 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
                    by_hand);
 }
 
+// A node continues its own history. That would enclose a later one, so no restore could choose.
+Status refuse_former_node(const Layout& layout, const std::vector<HistorySpan>& spans,
+                          const HistorySpan& chosen) {
+    if (!TANIST_TRY(is_there(layout.node()))) return ok_status();
+    const GroupId own = TANIST_TRY(read_node_file(layout.node())).group;
+    const auto is_own = [&](const HistorySpan& span) { return span.history.group() == own; };
+    if (is_own(chosen) || std::ranges::none_of(spans, is_own)) return ok_status();
+    return refused("another machine has continued " + layout.named() +
+                   ", so this node's state is out of date; move " + layout.directory +
+                   " away, and give its settings and its log key again");
+}
+
 }  // namespace
 
 Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys) {
@@ -291,6 +303,7 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     const File lock = TANIST_TRY(wait_for_other_restores(layout));
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     TANIST_TRY(refuse_newer_copies(layout, settings, keys, *chosen));
+    if (whom != RestoreFor::replica) TANIST_TRY(refuse_former_node(layout, own, *chosen));
     TANIST_TRY(remove_path(layout.db));
     const auto set_up = [&](const std::string& copy) -> Status {
         if (chosen->origin.database.empty() && !layout.is_group() && TANIST_TRY(holds_pack(copy)))

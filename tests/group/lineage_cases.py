@@ -232,3 +232,11 @@ def an_old_machine_that_boots_after_its_history_expired_does_not_become_the_back
     (successor,), _ = glob.glob('archive/*/base'), return_to_old_machine(lab)
     serve_filled(lab, '--keep', '1s'), has_problem(lab, 'a', 'former cluster')
     assert 'former cluster' in str(lab.tanist('restore', 'archive', 'out.db')) and os.listdir(successor)
+
+
+@case
+def an_old_machine_is_filled_only_as_a_new_node(lab):
+    move_to_new_machine(lab), return_to_old_machine(lab), subprocess.run('rm -f a/x.db a/x.db-wal a/x.db-shm', shell=True)
+    assert 'x.db-tanist away' in lab.refusal('--db', 'a/x.db', *filling(lab))
+    os.rename('a/x.db-tanist', 'away'), serve_filled(lab), commit(lab, 'a', 3)
+    assert restored(lab) == [1, 2, 3]
