@@ -156,6 +156,7 @@ Result<std::string> archive_command_text(const std::string& command, const Archi
             case 'p':
                 text += facts.path;
                 break;
+            case 'f':  // PostgreSQL's letter; as plain text it would give all files one name
             case 'n':
                 text += facts.name;
                 break;

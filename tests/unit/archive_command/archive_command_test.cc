@@ -220,6 +220,7 @@ TEST_CASE("archive: the command gets path, name and epoch") {
                        .last = Lsn(10)};
     CHECK(*archive_command_text("cp %p '/a/%e/%n' 100%% 5%", facts) ==
           "cp /srv/app.db-tanist/log/1.log '/a/7/1.log' 100% 5%");
+    CHECK(*archive_command_text("%f %%f", facts) == "1.log %f");
     const auto environment = environment_of(facts);
     for (const char* wanted :
          {"TANIST_DATABASE=/srv/app.db", "TANIST_PATH=/srv/app.db-tanist/log/1.log",
