@@ -55,11 +55,11 @@ etcd_member() { # NAME: options that the server and a restore share
     echo --name "$1" --data-dir "$work/$1/data" --initial-advertise-peer-urls "http://$1:2380" \
         --initial-cluster etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
 }
-boot_etcd() { # NAME
+boot_etcd() { # NAME [OPTION...]
     boot "$1"
     start "$1" etcd $(etcd_member "$1") --listen-peer-urls http://0.0.0.0:2380 --pre-vote \
         --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls "https://$1:2379" \
-        --cert-file "$work/server.crt" --key-file "$work/server.key"
+        --cert-file "$work/server.crt" --key-file "$work/server.key" "${@:2}"
 }
 start_etcd() {
     for name in etcd1 etcd2 etcd3; do boot_etcd $name; done

@@ -101,8 +101,8 @@ class EtcdRegister final : public Register {
         return post(method, body);
     }
 
-    // With the `hasleader` header, a server without a leader refuses at once. The next request goes
-    // to another server.
+    // With the `hasleader` header, a server without a leader refuses at once. After any error the
+    // next request goes to another server, because one of them may be set up wrongly.
     Result<JsonReply> post(const char* method, const Json& body, Nanos more_patience = {}) {
         ClientRequest request{"POST",
                               address_.servers[server_] + "/v3/" + method,
@@ -115,8 +115,9 @@ class EtcdRegister final : public Register {
                            address_.parameter("key")};
         Result<JsonReply> reply = send_json(http_, std::move(request), tls, body);
         if (reply && reply->status == 200 && reply->at("/header").is_object()) return reply;
-        const Error error = reply ? reply->error() : reply.error();
-        if (error.code == Errc::invalid) return error;
+        Error error = reply ? reply->error() : reply.error();
+        if (reply && address_.servers.size() > 1)
+            error = std::move(error).in(address_.servers[server_]);
         server_ = (server_ + 1) % address_.servers.size();
         // A restored etcd does not refuse a token from after its backup. It lets the request wait.
         if (server_ == 0) token_.clear();
