@@ -15,6 +15,10 @@ using Names = std::span<const char* const>;
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
 constexpr const char* kCommand = "<COMMAND>";        // a shell refuses that
 constexpr const char* kRemedy = "; remove that file, and give its settings again";
+// A file that an earlier version wrote has another first line, and lacks the last one.
+constexpr std::string_view kFirstLine =
+    "# Written by Tanist: these settings go before those of tanist.toml. Do not edit.\n";
+constexpr std::string_view kLastLine = "# end\n";
 
 // Returns the file's text. "": there is no such file.
 Result<std::string> read_rule(const std::string& path) {
@@ -22,9 +26,11 @@ Result<std::string> read_rule(const std::string& path) {
     const Result<Bytes> bytes = read_file(path, kRuleBytesMax);
     if (!bytes && bytes.error().code == Errc::not_found) return std::string();
     if (!bytes) return bytes.error();
-    if (std::ranges::count(*bytes, '\n') < 2 || bytes->back() != '\n')  // a comment, and a setting
+    const std::string text(as_text(*bytes));
+    const bool has_setting = std::ranges::count(text, '\n') >= 2 && text.back() == '\n';
+    if (!has_setting || (text.starts_with(kFirstLine) && !text.ends_with(kLastLine)))
         return corrupt(path + " is damaged" + kRemedy);
-    return std::string(as_text(*bytes));
+    return text;
 }
 
 // Returns the line that records the value of `name` in tanist.toml. That line is a comment, because
@@ -75,8 +81,7 @@ Status keep_differences(const std::string& path, Names names, const Settings& gi
         text += std::string(name) + " = " + toml_quote(value) + "\n";
     }
     if (text.empty()) return remove_path(path);
-    text = "# Written by Tanist: settings that go before those of tanist.toml. Do not edit.\n" +
-           text + last_lines;
+    text = std::string(kFirstLine) + text + last_lines + std::string(kLastLine);
     const Result<Bytes> before = read_file(path, text.size());
     if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
     return replace_file(path, view_of(text));

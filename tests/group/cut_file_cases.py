@@ -195,3 +195,15 @@ def the_first_daemon_notices_a_disk_that_was_unmounted_since_init(lab):
 @case
 def a_database_may_be_replaced_between_init_and_the_first_daemon(lab):
     with_older_mount_point(lab), os.rename('point/x.db', 'a/t/x.db'), lab.cluster(), shows('b/t/x.db', 1)
+
+
+@case
+def a_rule_that_lacks_whole_lines_is_not_believed(lab):
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1', TANIST_ACK_TIMEOUT='9s'):
+        create(A), lab.must('init', A), lab.serve('a', '--db', A, '--archive', 'archive', '--keep', '365d'), lab.stop('a')
+    for rule in pathlib.Path(A + '-tanist/rule'), pathlib.Path(A + '-tanist/archive-rule'):
+        lines = rule.read_text().splitlines(True)
+        for count in range(2, len(lines)):
+            rule.write_text(''.join(lines[:count]))
+            assert 'rule is damaged' in why_not_opened(lab, A)
+        rule.write_text(''.join(lines))
