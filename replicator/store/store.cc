@@ -132,7 +132,8 @@ class DirectoryStore final : public Store {
             }
         } else if (!bytes) {
             return bytes.error();
-        } else if (noted.starts_with(root_ + "\n")) {
+        } else if (noted.starts_with(root_ + "\n") ||
+                   (std::ranges::count(noted, '\n') < 2 && path_exists(disk_note_))) {
             return Error{Errc::io, root_ +
                                        " has lost its files, and its disk seems to be another; "
                                        "mount the disk, or begin a new archive there with: rm " +

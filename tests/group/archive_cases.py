@@ -281,3 +281,16 @@ def archive_goes_on_after_a_failover_to_a_node_with_an_unreadable_mark_of_a_rest
     pathlib.Path('b/x.db-tanist/restored').write_text('x'), os.symlink('0 read:*-tanist/restored', 'fails')
     lab.fail_over(new='b/x.db'), commit(lab, 'b', 1)
     assert restored(lab) == [1]
+
+
+@case
+def an_emptied_note_of_its_disk_lets_no_archive_begin_below_the_mount_point(lab):
+    archive_on_disk(lab, 'backup/app'), lab.stop('a'), subprocess.run(['umount', 'backup'], check=True)
+    os.truncate('a/x.db-tanist/archive-disk', 0), lab.serve('a', '--db', 'a/x.db'), insert(lab.connect('a/x.db'), 1)
+    has_problem(lab, 'a', 'mount the disk')
+
+
+@case
+def a_damaged_position_of_the_archive_command_is_reported(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), open('a/x.db-tanist/archived', 'w').close()
+    lab.serve('a', '--db', 'a/x.db', '--archive-command', 'true %p'), eventually(lambda: 'may have a gap' in open('a.log').read())

@@ -29,6 +29,11 @@ std::optional<LogPoint> ArchiveCommandLoop::find_kept() {
     auto bytes = read_file(options_.layout.archived(), kArchivedBytesMax);
     const std::optional<LogPoint> kept =
         bytes ? decode_archived(*bytes) : std::optional<LogPoint>();
+    if (!kept && (bytes || bytes.error().code != Errc::not_found)) {
+        note(NoteLevel::warning, "the archive may have a gap, because its position cannot be read",
+             {{"file", options_.layout.archived()},
+              {"continues_after", to_string(log_.base().position)}});
+    }
     ArchivePlace place{log_.base(), log_.end(), std::nullopt};
     if (kept) {
         if (auto header = log_.reader()->header_of(kept->position.lsn)) {
