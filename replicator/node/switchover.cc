@@ -129,14 +129,18 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
             site_.layout.verified());
     }
     std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);
+    const auto warn = [&](const std::string& more) {
+        warning += (warning.empty() ? "" : "; also, ") + more;
+    };
     if (waived_rule(site_.control, boot_now())) {
-        if (!warning.empty()) warning += "; also, ";
-        warning += "the degrade ends with this node's role; if commits fail on " + target.name +
-                   ", run `tanist degrade` there";
+        warn("the degrade ends with this node's role; if commits fail on " + target.name +
+             ", run `tanist degrade` there");
     }
-    if (!said.stock_connections.empty()) {
-        if (!warning.empty()) warning += "; also, ";
-        warning += "on " + target.name + ", " + said.stock_connections;
+    if (!said.stock_connections.empty()) warn("on " + target.name + ", " + said.stock_connections);
+    for (const GroupProblem& problem : read_group_problems(site_.layout)) {
+        if (!problem.name.starts_with("./")) continue;
+        warn("the directory " + problem.name + " has a problem here, so all nodes go on with " +
+             target.name + "'s databases in it");
     }
     if (!warning.empty()) begun.result["warning"] = warning;
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();

@@ -252,6 +252,9 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
     } else if (said.lacks_command && archive.is_object() &&
                (flag(archive, "has_command") || !archive.contains("base"))) {
         add(" has no archive_command, so that command gets nothing while it leads");
+    } else if (!text(archive, "failing").empty()) {
+        add(" cannot archive the records from before its last sync, and archiving fails here; "
+            "the archive may get a gap");
     }
     return lacks;
 }

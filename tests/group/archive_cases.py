@@ -294,3 +294,12 @@ def an_emptied_note_of_its_disk_lets_no_archive_begin_below_the_mount_point(lab)
 def a_damaged_position_of_the_archive_command_is_reported(lab):
     create('a/x.db'), lab.must('init', 'a/x.db'), open('a/x.db-tanist/archived', 'w').close()
     lab.serve('a', '--db', 'a/x.db', '--archive-command', 'true %p'), eventually(lambda: 'may have a gap' in open('a.log').read())
+
+
+@case
+def a_switchover_warns_while_the_archive_command_fails(lab):
+    options = '--log-segment-bytes', '1MiB', '--archive-command', 'false %p'
+    create('a/x.db'), lab.must('init', 'a/x.db'), os.mkdir('b'), lab.serve('b', '--db', 'b/x.db', *options), lab.add('a/x.db', 'b')
+    lab.serve('a', '--db', 'a/x.db', *options), lab.connect('a/x.db').executescript('INSERT INTO ballast VALUES(randomblob(600000));' * 5)
+    has_problem(lab, 'a', 'archiving fails'), become_equal('a', 'b')
+    assert 'may get a gap' in lab.must('switchover', 'a/x.db', '--to', 'b')['warning']
