@@ -205,7 +205,7 @@ void define_copies(Definition& app, Options& o) {
         .runs(run_resync, "  tanist resync app.db b\n", {Enter::node, FileOfGroup::selected});
     app.command("move", "Move a database to another group whose primary is on this machine")
         .argument("database", o.target, "a database of a group")
-        .argument("--to", o.to, "the other group's directory")
+        .argument("--to", o.to, "the other group's directory, or a directory or new name in it")
         .runs(run_move, "  tanist move /srv/small/acme.db --to /srv/large\n",
               {Enter::node, FileOfGroup::taken});
     app.command("degrade", "Let commits pass without replicas, until enough have caught up")

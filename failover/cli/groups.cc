@@ -203,8 +203,12 @@ Exit run_move(const Options& options) {
     if (const auto owner = owner_of(options.to); started_by() == 0 && !owner) return owner.error();
     const Layout old(options.target);
     Layout next(options.to);
-    if (next.is_group()) next = Layout(next.root() + old.db.substr(old.db.rfind('/')));
     const std::optional<GroupFile> from = find_group(old);
+    if (next.is_group()) {
+        const Layout with_folder(next.path_of(from ? from->name : ""));
+        next = Layout(next.path_of(base_name(old.db)));
+        if (from && !find_group(next) && find_group(with_folder)) next = with_folder;
+    }
     const std::optional<GroupFile> to = find_group(next);
     if (!from || !to) {
         return invalid((from ? next.db : old.db) +

@@ -20,3 +20,9 @@ def lose_folder(lab):
 def a_switchover_says_that_it_brings_a_removed_folder_back(lab):
     lose_folder(lab)
     assert 'eu/' in lab.must('switchover', 'a', '--to', 'b')['warning']
+
+
+@case
+def a_move_keeps_the_folder_that_the_new_group_needs(lab):
+    with_folder(lab), with_folder(lab, 'cd'), create('a/eu/x.db', 1), shows('b/eu/x.db', 1)
+    lab.must('move', 'a/eu/x.db', '--to', 'c'), shows('d/eu/x.db', 1)
