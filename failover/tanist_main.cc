@@ -310,7 +310,9 @@ void define_diverged(Definition& app, Options& o) {
         .argument("out", o.out, "the database to write; must not exist")
         .option("--key-file", o.key_file, "an earlier key of encrypt_at_rest")
         .runs(run_diverged_export, "  tanist diverged export app.db 1-104512 lost.db\n", kRules);
-    diverged.command("drop", "Delete all that is saved here, and so answer the primary's question")
+    diverged
+        .command("drop",
+                 "Delete all that is saved of the target, and so answer the primary's question")
         .argument("database", o.target, "the node's database")
         .flag("--yes", o.yes, "do not ask")
         .runs(run_diverged_drop, "  tanist diverged drop app.db\n", kRules);

@@ -81,6 +81,9 @@ Status refuse_hidden_group(const Layout& file);
 // get.
 Status refuse_link_out_of_group(const std::string& given_name, const Layout& file);
 
+// The command that would replicate a file which is no node and belongs to no group.
+std::string advise_set_up(const Layout& layout);
+
 // A database has only one node. refused: the file belongs to a group. Also refused: the directory
 // is no node yet, and a group has patterns in it or below it.
 Status refuse_part_of_group(const Layout& layout);

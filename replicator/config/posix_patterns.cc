@@ -374,6 +374,14 @@ Status refuse_link_out_of_group(const std::string& given_name, const Layout& fil
     return ok_status();
 }
 
+std::string advise_set_up(const Layout& layout) {
+    const auto around =
+        find_group_above(layout.db, [](const Patterns&, const std::string&) { return true; });
+    if (!around || layout.is_group()) return "tanist init " + layout.argument();
+    return "tanist init " + around->group.argument() +
+           " with one more --pattern, because that group's patterns leave the file out";
+}
+
 Status refuse_part_of_group(const Layout& layout) {
     if (const std::optional<GroupFile> found = find_group(layout)) {
         return refused(layout.db +

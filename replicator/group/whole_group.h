@@ -30,7 +30,7 @@ Status replace_patterns(const SqliteApi& api, const Layout& layout, const Patter
 // For a daemon's start. Another primary may have added patterns since the configuration was
 // written, so no pattern is removed.
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured);
-// not_found: the pack has no database of this name.
+// not_found: the pack has no database of this name. refused: it was moved.
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
 // refused: the directory has a database that a replica or a restore would displace.
 Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured = {});

@@ -255,9 +255,8 @@ Result<NodeFile> set_up_witness(const Layout& layout) {
 Result<NodeFile> read_set_up_node(const Layout& layout) {
     Result<NodeFile> node = read_node_file(layout.node());
     if (node || node.error().code != Errc::not_found) return node;
-    return Error{
-        Errc::not_found,
-        layout.named() + " is not set up for replication; run: tanist init " + layout.argument()};
+    return Error{Errc::not_found,
+                 layout.named() + " is not set up for replication; run: " + advise_set_up(layout)};
 }
 
 }  // namespace tanist

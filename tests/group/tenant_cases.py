@@ -23,6 +23,35 @@ def a_switchover_says_that_it_brings_a_removed_folder_back(lab):
 
 
 @case
+def the_databases_of_a_missing_folder_share_one_line(lab):
+    lose_folder(lab)
+    assert said(lab, 'status', 'a').count('group-accept') == 1
+
+
+@case
+def a_database_that_no_replica_has_is_not_called_replicated(lab):
+    lab.cluster(), lab.kill('b'), create('a/x.db', 1), eventually(lambda: 'x.db: in the pack' in said(lab, 'status', 'a/x.db'))
+
+
+@case
+def the_status_of_a_moved_database_says_so_on_each_node(lab):
+    create('a/x.db', 1), lab.cluster(), lab.cluster('cd'), lab.must('move', 'a/x.db', '--to', 'c')
+    eventually(lambda: all('was moved' in lab.databases(node + '/x.db')['asked']['problem'] for node in 'ab'))
+
+
+@case
+def a_file_outside_the_patterns_is_not_sent_to_a_cluster_of_its_own(lab):
+    lab.cluster(), os.mkdir('a/archive'), create('a/archive/x.db', 1)
+    assert all('--pattern' in said(lab, command, 'a/archive/x.db') for command in ('status', 'verify', 'doctor'))
+
+
+@case
+def diverged_list_of_a_mistyped_path_is_no_all_clear(lab):
+    lab.cluster()
+    assert 'error' in lab.tanist('diverged', 'list', 'a/typo/x.db')
+
+
+@case
 def a_move_keeps_the_folder_that_the_new_group_needs(lab):
     with_folder(lab), with_folder(lab, 'cd'), create('a/eu/x.db', 1), shows('b/eu/x.db', 1)
     lab.must('move', 'a/eu/x.db', '--to', 'c'), shows('d/eu/x.db', 1)

@@ -225,12 +225,15 @@ std::string render_databases(const Json& all) {
     std::string out = "  databases  " + std::to_string(number(all, "count")) + ", pending " +
                       std::to_string(number(all, "pending")) + ", with a problem " +
                       std::to_string(number(all, "with_problem")) + "\n";
-    for (const Json& one : at(all, "problems"))
-        out += "  problem    " + text(one, "problem") + "\n";
+    std::set<std::string> said;  // all databases of a missing directory have its problem
+    for (const Json& one : at(all, "problems")) {
+        if (said.insert(text(one, "problem")).second)
+            out += "  problem    " + text(one, "problem") + "\n";
+    }
     const Json& asked = at(all, "asked");
     if (!asked.is_object()) return out;
     return out + "  database   " + text(asked, "name") + ": " +
-           (text(asked, "problem").empty() ? "replicated, " + say_bytes(number(asked, "bytes"))
+           (text(asked, "problem").empty() ? "in the pack, " + say_bytes(number(asked, "bytes"))
                                            : text(asked, "problem")) +
            "\n";
 }

@@ -144,8 +144,11 @@ Status remove_saved(const Layout& layout, const std::string& path) {
 }  // namespace
 
 Exit run_diverged_list(const Options& options) {
-    if (Layout(options.target).is_group()) return list_saved_databases(options);
-    std::vector<Json> all = TANIST_TRY(read_diverged(Layout(options.target)));
+    const Layout layout(options.target);
+    // A mistyped path must not pass for a node without diverged commits.
+    if (!path_exists(layout.directory)) TANIST_TRY(read_set_up_node(layout));
+    if (layout.is_group()) return list_saved_databases(options);
+    std::vector<Json> all = TANIST_TRY(read_diverged(layout));
     std::vector<std::vector<std::string>> rows = {
         {"NAME", "COMMITS", "SIZE", "AFTER", "SAVED", "DISCARDED BY"}};
     std::string doubts;

@@ -16,8 +16,11 @@ namespace {
 const char* name_of(FindingLevel level) { return name_in(std::array{"ok", "warn", "fail"}, level); }
 
 void find_group_files(const Layout& layout, Findings& findings) {
-    for (const GroupProblem& problem : read_group_problems(layout))
-        findings.fails("group", problem.sentence, "the daemon tries again each second");
+    std::set<std::string> said;  // all databases of a missing directory have its problem
+    for (const GroupProblem& problem : read_group_problems(layout)) {
+        if (!said.insert(problem.sentence).second) continue;
+        findings.fails("group", problem.sentence, "remove that cause; no restart is needed");
+    }
     const Result<Patterns> patterns = Patterns::read(layout);
     const Result<std::vector<std::string>> names = list_files(layout);
     if (!patterns || !names) return;  // the daemon has reported that

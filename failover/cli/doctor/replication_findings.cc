@@ -415,7 +415,7 @@ void find_replication(const Layout& layout, Findings& findings) {
         findings.push_back(
             {"replication", absent ? FindingLevel::warn : FindingLevel::fail,
              absent ? "not set up" : node.error().message,
-             absent ? "for a new cluster: tanist init " + layout.argument() : "restore the file"});
+             absent ? "to replicate it: " + advise_set_up(layout) : "restore the file"});
         return;
     }
     if (const std::string copy = describe_copy(layout, *node); !copy.empty()) {
