@@ -94,16 +94,18 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
         view_.lost_sync.store(true);
         return replaced;
     }
-    // After the open, a failure would close the database, and so write a former WAL back.
     const std::string wal_birth = TANIST_TRY(birth_of_wal(db, control_->primary_file.wal_birth));
     // A program may open the database for each request, and waits for this.
     open.parses_schema =
         !judged || !same_file_state(*judged, left_stat_) || !is_missing_or_empty(db + "-wal");
+    // The WAL may be of a former file. So if a step fails, the close must not write it back.
+    open.checkpoints_at_close = false;
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))
         control_.set_notice(Topic::checksums, checksums_at_risk(base_name(db)));
-    checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {.parses_schema = false}));
+    checkpoints_ = TANIST_TRY(
+        SqliteHandle::open(api_, db, {.checkpoints_at_close = false, .parses_schema = false}));
     wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.
     // If the file was written meanwhile, the WAL must be judged again.
@@ -125,6 +127,8 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
                            .is_pack = options_.layout.is_group(),
                            .wal_birth = wal_birth};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
+    handle_->checkpoint_at_close();
+    checkpoints_->checkpoint_at_close();
     file_lock_.release();
     left_at_ns_ = 0;
     alone_since_ = {};

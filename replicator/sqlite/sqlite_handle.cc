@@ -218,6 +218,10 @@ Status SqliteHandle::configure() {
     return ok_status();
 }
 
+void SqliteHandle::checkpoint_at_close() {
+    api_->db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, static_cast<int*>(nullptr));
+}
+
 void SqliteHandle::leave_no_wal() {
     int persist = 0;
     api_->file_control(db_, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);

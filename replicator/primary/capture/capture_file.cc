@@ -262,8 +262,8 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     report_unrecorded(file ? file->write_at(0, bytes) : file.error());
 }
 
-// An unreadable note matches no WAL, so it causes a gap.
-void Capturer::State::resume_from_change() {
+// A damaged note matches no WAL, so it causes a gap. One that cannot be read may tell of a restore.
+Status Capturer::State::resume_from_change() {
     const std::string path = Layout(handle.path()).changed();
     WalExtent wal;
     const bool compares = !path_exists(path) && !options.database_is_at_log_end;
@@ -277,8 +277,9 @@ void Capturer::State::resume_from_change() {
     if (found != FileChange::none)
         record_change(found, found == FileChange::restored ? wal : WalExtent{});
     publish_file();
-    if (!path_exists(path) && file_change == FileChange::none) return;
+    if (!path_exists(path) && file_change == FileChange::none) return ok_status();
     const Result<Bytes> bytes = read_file(path, sizeof(WalExtent));
+    if (!bytes && bytes.error().code == Errc::io) return bytes.error();
     ByteReader in(bytes ? ByteView(*bytes) : ByteView());
     restored_at = {{in.u32(), in.u32()}, in.u32(), in.u32()};
     const bool wal_is_stale = restored_at.frames > 0 && wal_extent() == restored_at;
@@ -286,6 +287,7 @@ void Capturer::State::resume_from_change() {
     if (wal_is_stale || found == FileChange::restored)
         control.set_notice(Topic::restore, kRestoredInUse);
     if (!wal_is_stale) gap_due = reason;
+    return ok_status();
 }
 
 // Call after a gap was appended. If this fails, the next start logs another one.

@@ -106,7 +106,7 @@ struct Capturer::State {
     Result<FileChange> compare_with_published(const WalExtent& wal);
     Result<FileChange> compare_with_retries(WalExtent& wal);
     void record_change(FileChange change, const WalExtent& at);
-    void resume_from_change();
+    Status resume_from_change();
     void forget_change();
     FileChange check_file(bool in_use);
 

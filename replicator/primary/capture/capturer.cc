@@ -136,7 +136,7 @@ Status Capturer::State::resume() {
         static_cast<void>(log.check(log.end().position.lsn, log.end().position.lsn));
         gap_due = "the log cannot be read where it ends: " + resumed.error().message;
     }
-    resume_from_change();
+    TANIST_TRY(resume_from_change());
     file_checked_ns = file_clock_ns();
     see_file();
     // A program without the extension may have committed since a replay.
