@@ -28,3 +28,16 @@ def a_failed_start_joins_no_backup_with_a_stale_wal(lab):
         lab.refusal('--db', A)
     assert filecmp.cmp(A, 'backup', shallow=False)
     start(lab, 'a'), shows(B, 1), become_equal('a', 'b')
+
+
+@case
+def an_emptied_note_of_a_restore_joins_no_backup_with_a_stale_wal(lab):
+    kill_after_seen_restore(lab), os.truncate(CHANGED, 0)
+    assert 'does not fit its -wal' in lab.refusal('--db', A)
+
+
+@case
+def an_emptied_note_of_a_misfit_still_refuses(lab):
+    crash_cases.crash_after(lab, TWO_WALS), shutil.copy('backup', A), lab.refusal('--db', A), run(A, 'SELECT * FROM t')
+    os.truncate(A + '-tanist/misfit', 0)
+    assert 'misfit' in lab.refusal('--db', A)

@@ -64,6 +64,8 @@ Result<bool> lacks_logged_page(const std::string& db, Log& log) {
            TANIST_TRY(wal.stat()).inode == TANIST_TRY(stat_path(db + "-wal")).inode;
 }
 
+constexpr uint64_t kChangeNoteBytes = 16;  // of Layout::changed()
+
 // The last close of any program joins file and WAL, and removes the proof. So the refused file is
 // noted by inode and time. Moving the WAL away changes neither.
 Bytes encode_misfit(const FileStat& file) {
@@ -73,8 +75,10 @@ Bytes encode_misfit(const FileStat& file) {
 }
 
 Status refuse_joined_file(const Layout& layout, const FileStat& file) {
+    if (!TANIST_TRY(is_there(layout.misfit()))) return ok_status();
     const Bytes noted = TANIST_TRY(read_if_there(layout.misfit(), 4096));
-    if (ByteReader(noted).u64() != file.inode || noted == encode_misfit(file)) return ok_status();
+    const uint64_t inode = ByteReader(noted).u64();  // 0: the note is damaged
+    if ((inode != 0 && inode != file.inode) || noted == encode_misfit(file)) return ok_status();
     return corrupt(
         layout.db +
         " was written after it did not fit its -wal, so it may be damaged; let a replica take "
@@ -164,13 +168,17 @@ Result<bool> is_proved(const std::function<Result<bool>()>& compare) {
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen) {
     const Result<FileStat> file = stat_path(layout.db);
     if (!file && file.error().code != Errc::not_found) return file.error();
-    if (!file || (file->inode == seen.inode && file->modified_ns == seen.modified_ns))
+    if (!file) return ok_status();
+    // The last engine has seen a restored file, too, and only its note says so.
+    const FileStat change = TANIST_TRY(stat_if_there(layout.changed()));
+    const bool has_lost_note = change.inode != 0 && change.bytes < kChangeNoteBytes;
+    if (file->inode == seen.inode && file->modified_ns == seen.modified_ns && !has_lost_note)
         return ok_status();
     if (layout.is_group()) return check_pack_fits_log(layout, log, *file);
     TANIST_TRY(refuse_joined_file(layout, *file));
     // An engine has seen the restore, so the next one sets the WAL aside.
     const Result<Bytes> noted = read_if_there(layout.changed(), 4096);
-    if (noted && std::ranges::any_of(*noted, std::identity())) return ok_status();
+    if (noted && !has_lost_note && std::ranges::any_of(*noted, std::identity())) return ok_status();
     if (!TANIST_TRY(is_proved([&] { return lacks_logged_page(layout.db, log); })))
         return ok_status();
     const Status kept = replace_file(layout.misfit(), encode_misfit(*file));
