@@ -175,6 +175,7 @@ Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max);
 Result<std::vector<std::string>> read_lines(const std::string& path);  // of a file in /proc
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);
 // Readers see either the old content or the new one, also after a power failure.
+// unknown_outcome: they see the new one, but it may not be durable.
 Status replace_file(const std::string& path, ByteView content);
 // The absolute path, symbolic links resolved. For an absent file only those of its directory are
 // resolved.

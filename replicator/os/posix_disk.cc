@@ -54,6 +54,12 @@ Status DirectWriter::write_at(uint64_t offset, size_t bytes) {
     return file_.write_at(offset, ByteView(buffer_, bytes));
 }
 
+std::string size_text(uint64_t bytes) {
+    constexpr uint64_t kTenth = 100'000;  // of a megabyte
+    const uint64_t tenths = bytes / kTenth;
+    return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MB";
+}
+
 Result<std::string> subvolume_of(const std::string& directory) {
     // Only btrfs needs a descriptor.
     struct statfs facts {};

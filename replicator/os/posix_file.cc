@@ -486,12 +486,6 @@ Result<uint64_t> free_bytes(const std::string& path) {
     return uint64_t{got.f_bavail} * got.f_frsize;
 }
 
-std::string size_text(uint64_t bytes) {
-    constexpr uint64_t kTenth = 100'000;  // of a megabyte
-    const uint64_t tenths = bytes / kTenth;
-    return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MB";
-}
-
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max) {
     File file = TANIST_TRY(File::open_trusted(path, File::Mode::read));
     return read_all(file, bytes_max);
@@ -554,7 +548,11 @@ Status replace_file(const std::string& path, ByteView content) {
         ::unlink(fresh.c_str());
         return written;
     }
-    return sync_directory(directory_of(path));
+    Status synced = sync_directory(directory_of(path));
+    if (synced) return synced;
+    return Error{Errc::unknown_outcome,
+                 path + " is changed, but a power cut may undo that: " + synced.error().message,
+                 synced.error().os_code};
 }
 
 std::string real_path(const std::string& path) {

@@ -276,7 +276,7 @@ std::string await_list(const Layout& layout, const Control& control, bool remove
                        const std::function<void()>& start_engine) {
     const Result<MemberList> list = read_member_list(layout);
     Result<std::vector<Member>> members = read_other_members(layout);
-    if (!list || !members) return "";
+    if (!list || !members) return "the daemon";
     std::erase_if(*members, [&](const Member& m) { return m.witness && list->voters.empty(); });
     const bool must_tell = removes && !members->empty();
     // An application's engine leaves by itself. A service was stopped on purpose.
@@ -317,9 +317,11 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
                                const std::function<void()>& start_engine) {
     if (command.kind == OperatorCommand::Kind::members_list) return Json::object();
     Result<MemberList> before = read_member_list(layout);
+    if (!before && before.error().code == Errc::io) return before.error();
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
-    TANIST_TRY(changed);
+    // A list that is in place spreads, even if it is not durable here.
+    if (!changed && changed.error().code != Errc::unknown_outcome) return changed.error();
     const bool removes = command.kind == OperatorCommand::Kind::members_remove;
     const Result<Control> control = Control::open(layout.control(), false, false);
     // The removed member may have been the only replica with the records up to safe_lsn.
@@ -345,6 +347,7 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
         if (!same) lacking["not_told"] = same.error().message;
         if (same && !same->empty()) lacking["same_key_as"] = *same;
     }
+    TANIST_TRY(changed);
     return lacking;
 }
 

@@ -132,10 +132,9 @@ Result<std::string> rotate(const Layout& layout) {
             return begin_rotation(next, self, fresh.key());
         });
         Status begun = list ? write_member_list(layout, *list) : list.error();
-        if (!begun) {
-            (void)remove_path(layout.next_identity());
-            return std::move(begun).error();
-        }
+        if (!begun && begun.error().code != Errc::unknown_outcome)
+            static_cast<void>(remove_path(layout.next_identity()));
+        TANIST_TRY(begun);
     }
     for (const Member& member : list->nodes) {
         if (!member.endpoint.empty() || is_operator(member.rights) || member.holds(list->author))
