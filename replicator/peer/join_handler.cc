@@ -58,7 +58,10 @@ void JoinHandler::join(const Incoming& incoming, const Envelope& envelope, const
     if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
         answer.refusal = "the message names another node as its sender";
     } else if (incoming.caller.kind != Caller::Kind::member) {
-        answer = present(invitation_, join.secret, invitation_time_ns());
+        // If a join has failed to store its list, the same key may repeat it.
+        std::optional<Invitation> open = invitation_;
+        if (open && open->used_by == join.node && !peer_auth_.keyed()) open->used_by = {};
+        answer = present(open, join.secret, invitation_time_ns());
     }
     const Status joined = answer.refusal.empty() ? take_first_list(incoming, join, followed)
                                                  : refused(answer.refusal);

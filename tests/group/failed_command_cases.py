@@ -7,6 +7,15 @@ from member_cases import key, keyed_cluster
 from sync_cases import A
 
 
+@case
+def a_join_that_met_a_full_disk_is_repeated(lab):
+    keyed_cluster(lab, 'ab'), lab.small_disk('c'), lab.start('c')
+    address = next(filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes['c'].stdout)))[0]
+    with full_disk('c'):
+        assert 'error' in lab.tanist('members', 'add', 'a', address)
+    lab.must('members', 'add', 'a', address), shows('c/x.db')
+
+
 def fail_sync_of_directory(lab, step, *words):
     os.symlink(f'{step} fail', 'step')
     with lab.failing_disk(STEP_ENDS='step'):
