@@ -134,6 +134,7 @@ struct MoveSide {
 
     Status open() {
         Result<Control> opened = Control::open(file.group.control(), false, true);
+        if (!opened && opened.error().code == Errc::io) return opened.error();
         if (opened) control = std::move(*opened);
         if (control) epoch = control->epoch.load();
         TANIST_TRY(check());
@@ -169,7 +170,8 @@ struct MoveSide {
         if (cancelled != nullptr && *cancelled) return refused("a signal has ended the move");
         if (control && static_cast<Role>(control->role.load()) == Role::fenced)
             return refused(file.group.root() + " is fenced; see: tanist status");
-        if (control && engine_lives(file.group.ship_lock()) && control->epoch.load() == epoch &&
+        if (control && TANIST_TRY(is_ship_lock_held(file.group.ship_lock())) &&
+            control->epoch.load() == epoch &&
             static_cast<Role>(control->role.load()) == Role::primary &&
             lease_gate(*control, boot_now()) == LeaseGate::open) {
             if (control->group.files_lead.load() != 0 || !follows_pack(file.group, file.name))
@@ -355,7 +357,7 @@ Result<bool> Move::decide_interrupted(const std::string& line) {
     }
     return refused("the interrupted move did not happen, and " + from.path +
                    " is the database; unless a program has written its copy " + to.path +
-                   ", remove that, and move again");
+                   ", remove that and its -wal, and move again");
 }
 
 Status Move::create() {

@@ -1,12 +1,24 @@
 #include "replicator/os/layout.h"
 
+#include <cerrno>
+
 #include "replicator/base/text/printable.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
+namespace {
+
+// A constructor cannot report an error. So after a failed call, the group's own files decide.
+bool is_directory(const std::string& path) {
+    const Result<FileStat> found = stat_path(path + "/");
+    if (found || found.error().code == Errc::not_found) return found.ok();
+    return found.error().os_code != ENOTDIR && stat_path(path + Layout::kPack + "-tanist");
+}
+
+}  // namespace
 
 Layout::Layout(const std::string& db_path) : db(real_path(db_path)) {
-    if (!db.empty() && stat_path(db + "/")) db += kPack;
+    if (!db.empty() && is_directory(db)) db += kPack;
     directory = db + "-tanist";
 }
 

@@ -42,3 +42,18 @@ def a_failed_call_does_not_hide_that_a_removed_node_was_not_told(lab):
             said = lab.tanist('members', 'remove', 'a', 'c')
         assert 'error' in said or said.get('not_told') or os.path.exists('c/.group-tanist/removal')
         lab.tanist('members', 'add', 'a', lab.endpoint('c'), '--name', 'c'), lab.streams('a', 2)
+
+
+@case
+def a_failed_call_lets_no_verify_skip_the_files_of_a_group(lab):
+    create(A, 1), lab.cluster()
+    for _ in each_failure('stat:*/a/'):
+        with lab.failing_disk(CALL_FAILS='fails'):
+            assert 'error' in (said := lab.tanist('verify', 'a')) or 'files' in said
+
+
+@case
+def a_failed_call_does_not_pass_for_a_stopped_primary_of_a_move(lab):
+    create(A, 1), lab.cluster('ab'), lab.cluster('cd'), os.symlink('0 open:*/c/*/control', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert 'Too many open' in str(lab.tanist('move', A, '--to', 'c'))
