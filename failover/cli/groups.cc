@@ -136,7 +136,7 @@ Exit print_saved(const Options& options, const Json& list, const std::string& sh
     const Epoch last = parse_position(text(status, "position")).value_or(Position()).epoch;
     const Result<Epoch> led = read_led(layout);
     const bool ends_in_own_epoch =
-        text(status, "role") == "replica" && led && *led == last && last != Epoch(0);
+        text(status, "role") == "replica" && (!led || *led == last) && last != Epoch(0);
     const bool complete = !ends_in_own_epoch && !status.contains("superseded_by");
     const std::string doubt =
         "Not known yet: this former primary has not compared its commits with the new one; see: "

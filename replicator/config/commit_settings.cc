@@ -167,7 +167,8 @@ std::string rule_as_environment(const Layout& layout) {
 
 // Root may paste these words, and the database's owner can write the file. So no text is copied.
 Result<ServiceWords> read_service_words(const Layout& layout) {
-    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(layout.service()));
+    const std::string kept = TANIST_TRY(read_rule(layout.service()));
+    const std::vector<TomlEntry> entries = TANIST_TRY(parse_toml(layout.service(), kept));
     const Settings file = TANIST_TRY(read_settings(layout.settings()));
     ServiceWords words;
     for (const TomlEntry& entry : entries) {

@@ -26,8 +26,9 @@ inline std::string directory_part(const std::string& name) {  // "" or "tenants/
 // A durable set of names, one a line. An empty set has no file.
 using NameSet = std::set<std::string>;
 Result<NameSet> read_names(const std::string& path);
-// Layout::behind(), for a primary. corrupt: that file is empty or cut.
-Result<NameSet> read_behind(const Layout& group);
+// For a set whose loss would lose commits. corrupt: the file is empty, zeroed or cut in a line.
+Result<NameSet> read_whole_names(const std::string& path, const std::string& remedy);
+Result<NameSet> read_behind(const Layout& group);  // Layout::behind(), for a primary; as above
 // True while the group's pack is the truth for this database: on a replica, and on a new primary
 // until the file has caught up. Also true if that cannot be read.
 bool follows_pack(const Layout& group, const std::string& name);

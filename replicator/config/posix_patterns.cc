@@ -187,14 +187,16 @@ Result<NameSet> read_names(const std::string& path) {
 }
 
 Result<NameSet> read_behind(const Layout& group) {
-    const Result<Bytes> text = read_file(group.behind(), kNamesBytesMax);
+    return read_whole_names(group.behind(),
+                            "promote another node, or remove that file, which may give up commits "
+                            "that only the pack has");
+}
+
+Result<NameSet> read_whole_names(const std::string& path, const std::string& remedy) {
+    const Result<Bytes> text = read_file(path, kNamesBytesMax);
     if (!text && text.error().code == Errc::not_found) return NameSet();
     if (!text) return text.error();
-    if (!has_whole_lines(*text)) {
-        return corrupt(group.behind() +
-                       " is damaged; promote another node, or remove that file, which may "
-                       "give up commits that only the pack has");
-    }
+    if (!has_whole_lines(*text)) return corrupt(path + " is damaged; " + remedy);
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     return NameSet(lines.begin(), lines.end());
 }

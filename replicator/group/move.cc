@@ -300,7 +300,7 @@ Status Move::hold_old_file(const Chore& meanwhile) {
 Status Move::record(bool has_begun) const {
     for (const MoveSide* side : has_begun ? std::array{&from, &to} : std::array{&to, &from}) {
         const std::string path = side->file.group.moves();
-        NameSet lines = TANIST_TRY(read_names(path));
+        NameSet lines = TANIST_TRY(read_moves(side->file.group));
         std::erase_if(lines, [&](const auto& one) { return arguments_in(one) == arguments; });
         if (has_begun) lines.insert(key_of(*from.first) + key_of(*to.first) + " " + arguments);
         TANIST_TRY(write_names(path, lines));
@@ -312,7 +312,7 @@ Status Move::record(bool has_begun) const {
 Result<bool> Move::finish_interrupted() {
     TANIST_TRY(remove_database(unfinished_path(to.path)));
     const std::string old_key = TANIST_TRY(key_at(from.path));
-    for (const std::string& line : TANIST_TRY(read_names(from.file.group.moves()))) {
+    for (const std::string& line : TANIST_TRY(read_moves(from.file.group))) {
         if (new_key_in(line) == old_key) {  // it may be an old copy
             return refused(advice_for(line) + "; if that group is gone, remove " +
                            from.file.group.moves());
@@ -322,7 +322,7 @@ Result<bool> Move::finish_interrupted() {
         if (arguments_in(line) != arguments) return refused(advice_for(line));
         return decide_interrupted(line);
     }
-    const NameSet lines = TANIST_TRY(read_names(to.file.group.moves()));
+    const NameSet lines = TANIST_TRY(read_moves(to.file.group));
     const bool has_left_copy =
         std::ranges::count(lines, arguments, arguments_in) != 0 && path_exists(to.path);
     TANIST_TRY(record(false));

@@ -26,6 +26,8 @@ constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
 constexpr size_t kClosedFilesHeld = 200;
+constexpr const char* kSaveByHand =
+    "a database has lost commits, so run tanist backup on a replica, and remove that file";
 
 }  // namespace
 
@@ -93,7 +95,7 @@ Status Packer::take_files_over() {
     if (!behind || !directories) return behind ? directories.error() : behind.error();
     behind_ = *behind;
     directories_ = *directories;
-    unsaved_tags_ = recorded_tags_ = TANIST_TRY(read_names(layout_.unsaved()));
+    unsaved_tags_ = recorded_tags_ = TANIST_TRY(read_whole_names(layout_.unsaved(), kSaveByHand));
     if (!is_promoted) TANIST_TRY(complete_behind());
     // After a failure of the next two steps, the first scan tries again and reports the file.
     if (is_writable() && !is_promoted) static_cast<void>(leave_behind(find_removed_wals()));

@@ -3,6 +3,7 @@
 
 #include "replicator/group/file_copy.h"
 #include "replicator/group/packer.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
@@ -223,7 +224,7 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
 // A promotion or a removed WAL has left this file behind the pack, with a closed gate. False: it
 // must wait.
 Result<bool> Packer::catch_up(const std::string& name) {
-    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    NameSet doubted = TANIST_TRY(read_doubted(layout_));
     const bool is_doubted = doubted.erase(name) != 0;
     if (!TANIST_TRY(prepare_catch_up(name, is_doubted))) return false;
     KnownFile known = ledger_.get(name);

@@ -4,6 +4,7 @@
 #include "replicator/base/background_pause.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/packer.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
@@ -386,7 +387,8 @@ Status Packer::complete_behind() {
     }
     if (late.empty()) return ok_status();
     behind_.insert(late.begin(), late.end());
-    TANIST_TRY(move_to_list(late, layout_.doubted()));
+    late.merge(TANIST_TRY(read_doubted(layout_)));
+    TANIST_TRY(write_names(layout_.doubted(), late));
     return write_names(layout_.behind(), behind_);
 }
 
@@ -394,7 +396,7 @@ Status Packer::complete_behind() {
 // pack's state. Until then this call may be repeated.
 Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
     if (files.empty()) return ok_status();
-    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    NameSet doubted = TANIST_TRY(read_doubted(layout_));
     NameSet behind = behind_;
     for (const auto& [name, packed] : files) behind.insert(name);
     TANIST_TRY(write_names(layout_.behind(), behind));
@@ -425,7 +427,7 @@ Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
 
 // A file that lacks commits takes its closed gate to the new name. catch_up() releases both names.
 Status Packer::keep_behind(const std::string& from, const std::string& to) {
-    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    NameSet doubted = TANIST_TRY(read_doubted(layout_));
     if (doubted.contains(from)) doubted.insert(to);
     TANIST_TRY(write_names(layout_.doubted(), doubted));
     behind_.insert(to);

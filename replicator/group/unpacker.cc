@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/background_pause.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
@@ -197,7 +198,7 @@ void Unpacker::round(Lsn applied, uint64_t bytes_max) {
 }
 
 Status Unpacker::open_pack() {
-    const Result<NameSet> doubted = read_names(layout_.doubted());
+    const Result<NameSet> doubted = read_doubted(layout_);
     const Result<NameSet> behind = read_names(layout_.behind());
     if (!doubted || !behind) return doubted ? behind.error() : doubted.error();
     doubts_saved_ = *doubted;

@@ -468,6 +468,13 @@ Status doubt_files(const Layout& layout) {
     return write_names(layout.doubted(), {names.begin(), names.end()});
 }
 
+Result<NameSet> read_doubted(const Layout& layout) {
+    const Result<NameSet> names = read_whole_names(layout.doubted(), "remove it");
+    if (names || names.error().code != Errc::corrupt) return names;
+    TANIST_TRY(doubt_files(layout));
+    return read_names(layout.doubted());
+}
+
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only) {
     const auto pack = TANIST_TRY(open_to_read(api, layout.db));

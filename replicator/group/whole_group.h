@@ -58,6 +58,8 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t t
 // For a replica that has lost its pack: the unpacker saves each database whose state the next pack
 // does not know.
 Status doubt_files(const Layout& layout);
+// Layout::doubted(). If that file is damaged, every database is doubted.
+Result<NameSet> read_doubted(const Layout& layout);
 
 // Compares the files of this machine with its pack, while both may change. `only`: as above.
 struct FilesCompared {

@@ -68,7 +68,7 @@ void remove_leftovers(const std::string& prefix) {
 
 Status refuse_taken_name(const std::string& out) {
     for (const char* suffix : {"", "-wal", "-journal"}) {
-        if (!path_exists(out + suffix)) continue;
+        if (!TANIST_TRY(is_there(out + suffix))) continue;
         return refused(out + suffix +
                        " exists already; name another file, or remove that one first");
     }

@@ -13,7 +13,8 @@ bool needs_service(const Layout& layout, Role role) {
 // A start without the last service's settings would end its rule or delay at once.
 std::string start_command(const Layout& layout, Role role) {
     const Result<ServiceWords> words = read_service_words(layout);
-    const ServiceWords last = words ? *words : ServiceWords();
+    ServiceWords last = words ? *words : ServiceWords();
+    if (!words) last.options = " <OPTIONS OF THE LAST SERVICE>";  // a shell refuses that
     return rule_as_environment(layout) + last.environment + "tanistd --db " + layout.argument() +
            (role == Role::witness ? " --witness" : "") +
            (needs_service(layout, role) ? " --listen ENDPOINT" : "") + last.options;

@@ -10,8 +10,9 @@ namespace tanist {
 
 // Zero: none. Errors: corrupt, and those of read_file().
 inline Result<Epoch> read_led(const Layout& layout) {
+    if (!TANIST_TRY(is_there(layout.led()))) return Epoch(0);
     const Bytes bytes = TANIST_TRY(read_if_there(layout.led(), 4096));
-    if (!bytes.empty() && bytes.size() != sizeof(uint64_t))
+    if (bytes.size() != sizeof(uint64_t))
         return corrupt(layout.led() + " is damaged; back the database up, and remove that file");
     return Epoch(ByteReader(bytes).u64());
 }

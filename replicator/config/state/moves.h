@@ -17,9 +17,15 @@ inline std::string advice_for(const std::string& line) {
            arguments_in(line);
 }
 
+inline Result<NameSet> read_moves(const Layout& group) {
+    return read_whole_names(group.moves(),
+                            "a move was interrupted: if its old file still has the data, remove "
+                            "the new one; then remove this list");
+}
+
 // "": there is none, or a move is running.
 inline std::string describe_interrupted_move(const Layout& group) {
-    const Result<NameSet> lines = read_names(group.moves());
+    const Result<NameSet> lines = read_moves(group);
     if (!lines || lines->empty()) return lines ? "" : lines.error().message;
     if (Result<File> lock = File::open(group.move_lock(), File::Mode::read)) {
         if (const Result<bool> free = lock->try_lock(false); free && !*free) return "";
