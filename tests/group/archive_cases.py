@@ -249,7 +249,7 @@ def an_unreadable_base_is_a_problem_and_stops_no_archiving(lab):
 @case
 def a_failed_record_of_the_archives_disk_is_a_notice_and_is_logged_once(lab):
     create('a/x.db'), lab.must('init', 'a/x.db'), pathlib.Path(record := 'a/x.db-tanist/archive-disk').touch(0o600)
-    lab.mount('a', '--bind', 'a'), subprocess.run(['mount', '--bind', record, record], check=True)
+    pathlib.Path(record).write_text('/former/archive\nits disk\n'), lab.mount('a', '--bind', 'a'), subprocess.run(['mount', '--bind', record, record], check=True)
     start(lab, 'a'), commit(lab, 'a', 1, 2)
     assert open('a.log').read().count('disk is not recorded') == 1
     eventually(lambda: 'archive-disk' in lab.must('status', 'a/x.db')['notice']), subprocess.run(['umount', record], check=True)
