@@ -34,6 +34,12 @@ Status move_to_list(NameSet& added, const std::string& path) {
     return ok_status();
 }
 
+bool is_unwritten_since(const FilePlace& known, const FilePlace& now) {
+    const bool is_same_wal =
+        now.wal.salt == known.wal.salt && now.wal.max_frame == known.wal.max_frame;
+    return now.stamp == known.stamp && (now.wal.max_frame == 0 || is_same_wal);
+}
+
 Error still_changes(const std::string& name) {
     return {Errc::busy, name + " is still being written or read"};
 }
@@ -365,31 +371,28 @@ void Packer::spare_removed_wals(std::vector<std::string>& to_mark) {
                          "it alone: it gets them back when this node leads or follows"));
 }
 
-// The list may have been removed or cut. A file belongs on it if it still has a replica's mark, and
-// the pack has another node's state that the file never had. The ledger may be out of date, so
-// catch_up() saves such a file unless the pack knows its state.
+// The list may have been removed or cut. A file belongs on it if the pack has another node's state
+// that the file never had. But the ledger may be older than a catch-up. So a file that has changed
+// since stays the truth, and the replicas keep their former state.
 Status Packer::complete_behind() {
     const auto pack = Pack::open(api_, layout_.db);
     if (!pack || !(*pack)->begin_read()) return ok_status();  // the first round reports it
-    NameSet late;
+    const size_t listed = behind_.size();
     for (const auto& [name, known] : ledger_.files()) {
         if (!known.marked || behind_.contains(name)) continue;
-        const int64_t identity = known.place.stamp.identity();
         const auto packed = (*pack)->find(name);
-        if (!packed || !*packed || (*packed)->identity == identity ||
+        if (!packed || !*packed || (*packed)->identity == known.place.stamp.identity() ||
             tag_of_earlier_boot((*packed)->tag) == tag_of_earlier_boot(known.tag))
             continue;
         FileView view(api_, layout_.path_of(name));
-        const Result<bool> marked = view.refresh_steadily() ? view.is_marked() : false;
-        if (!marked || !*marked || view.place().stamp.identity() != identity) continue;
-        note(NoteLevel::warning, "a database lacks commits of the pack", {{"name", name}});
-        late.insert(name);
+        if (view.refresh_steadily() && is_unwritten_since(known.place, view.place())) {
+            note(NoteLevel::warning, "a database lacks commits of the pack", {{"name", name}});
+            behind_.insert(name);
+        } else {
+            overwritten_.insert(name);
+        }
     }
-    if (late.empty()) return ok_status();
-    behind_.insert(late.begin(), late.end());
-    late.merge(TANIST_TRY(read_doubted(layout_)));
-    TANIST_TRY(write_names(layout_.doubted(), late));
-    return write_names(layout_.behind(), behind_);
+    return behind_.size() == listed ? ok_status() : write_names(layout_.behind(), behind_);
 }
 
 // Closes the gates of files whose WALs were removed. catch_up() saves each file, and gives it the

@@ -146,8 +146,8 @@ def emptied_facts_do_not_say_that_nothing_diverged(lab):
     assert 'may have commits' in str(lab.tanist('diverged', 'list', A))
 
 
-def promote_with_late_files(lab):
-    create(A, 1), create('a/y.db', 1), lab.cluster(ack='durable:1'), shows(B, 1), shows('b/y.db', 1)
+def promote_with_late_files(lab, nodes='ab'):
+    create(A, 1), create('a/y.db', 1), lab.cluster(nodes, ack=f'durable:{len(nodes) - 1}'), shows(B, 1), shows('b/y.db', 1)
     with lab.write_lock(B, 'b/y.db'):
         insert(lab.connect(A), 2), insert(lab.connect('a/y.db'), 2), lab.fail_over()
         eventually(lambda: not os.path.exists('b/.group-tanist/follows')), lab.kill('b')
@@ -207,3 +207,20 @@ def a_rule_that_lacks_whole_lines_is_not_believed(lab):
             rule.write_text(''.join(lines[:count]))
             assert 'rule is damaged' in why_not_opened(lab, A)
         rule.write_text(''.join(lines))
+
+
+@case
+def a_kill_within_a_catch_up_takes_no_later_commit(lab):
+    promote_with_late_files(lab), os.symlink('-tanist/behind', 'stop')
+    with lab.failing_disk(RENAMES_STOP='stop'):  # x.db has caught up, and has left the list
+        daemon = lab.spawn([lab.build + '/tanistd', '--listen', lab.endpoint('b'), '--db', 'b/'], 'b.log')
+    eventually(lambda: os.path.exists('stop.seen')), daemon.kill(), daemon.wait()
+    lab.program(B, "PRAGMA tanist_ack='async'; INSERT INTO t VALUES(3)"), lab.start('b'), shows('b/y.db', 1, 2), lab.streams('b', 0)
+    assert values(B) == [1, 2, 3]
+
+
+@case
+def a_late_file_that_was_written_without_its_list_leaves_the_former_state_on_the_replicas(lab):
+    promote_with_late_files(lab, 'abc').unlink(), lab.program(B, "PRAGMA tanist_ack='async'; INSERT INTO t VALUES(3)")
+    lab.start('b'), shows('c/x.db', 1, 3)
+    assert [values(path) for path in glob.glob('c/.group-tanist/removed/*x.db*')] == [[1, 2]]
