@@ -185,7 +185,6 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
         if (other != last && doubt != nullptr) return refuse_choice(doubt, *last, *other);
     }
     // If a history has expired and its machine boots again, it begins anew after its descendants.
-    // One of those descends from it directly, or they are unrelated.
     for (const HistorySpan& child : spans) {
         if (child.origin.parent != last->history.group() || &child == last ||
             child.origin.began > last->origin.began || descends_from(spans, *last, child))
@@ -214,7 +213,8 @@ std::string describe_conflict(const std::vector<HistorySpan>& spans, const Histo
     const HistorySpan* child = &own;
     for (size_t step = 0; step < spans.size(); ++step) {
         const HistorySpan* parent = parent_of(spans, *child);
-        if (parent == nullptr) break;
+        // An expired history may begin anew with its successor's data.
+        if (parent == nullptr || parent == &own) break;
         if (parent->outgrew(*child)) {
             return "this database lacks the records after " + to_string(child->origin.parent_end) +
                    ", which were archived after its restore; restore what you need from this "

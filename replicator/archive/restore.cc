@@ -207,8 +207,10 @@ Status refuse_former_node(const Layout& layout, const std::vector<HistorySpan>& 
                           const HistorySpan& chosen) {
     if (!TANIST_TRY(is_there(layout.node()))) return ok_status();
     const GroupId own = TANIST_TRY(read_node_file(layout.node())).group;
-    const auto is_own = [&](const HistorySpan& span) { return span.history.group() == own; };
-    if (is_own(chosen) || std::ranges::none_of(spans, is_own)) return ok_status();
+    const auto is_continued = [&](const HistorySpan& span) {
+        return span.history.group() == own && span.origin.began < chosen.origin.began;
+    };
+    if (std::ranges::none_of(spans, is_continued)) return ok_status();
     return refused("another machine has continued " + layout.named() +
                    ", so this node's state is out of date; move " + layout.directory +
                    " away, and give its settings and its log key again");

@@ -222,6 +222,10 @@ def move_to_new_machine(lab, *options):
     set_up(lab), commit(lab, 'a', 1), lab.stop('a'), os.rename('a', 'old'), os.mkdir('a'), serve_filled(lab, *options), commit(lab, 'a', 2)
 
 
+def remove_database():
+    subprocess.run('rm -f a/x.db a/x.db-wal a/x.db-shm', shell=True)
+
+
 def return_to_old_machine(lab):
     lab.stop('a'), os.rename('a', 'new'), os.rename('old', 'a')
 
@@ -236,7 +240,22 @@ def an_old_machine_that_boots_after_its_history_expired_does_not_become_the_back
 
 @case
 def an_old_machine_is_filled_only_as_a_new_node(lab):
-    move_to_new_machine(lab), return_to_old_machine(lab), subprocess.run('rm -f a/x.db a/x.db-wal a/x.db-shm', shell=True)
+    move_to_new_machine(lab), return_to_old_machine(lab), remove_database()
     assert 'x.db-tanist away' in lab.refusal('--db', 'a/x.db', *filling(lab))
     os.rename('a/x.db-tanist', 'away'), serve_filled(lab), commit(lab, 'a', 3)
     assert restored(lab) == [1, 2, 3]
+
+
+@case
+def a_node_that_loses_its_file_before_its_first_base_is_no_former_node(lab):
+    set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), (earlier := set(glob.glob('archive/*')))
+    serve_filled(lab), lab.wait_archived('a/x.db'), lab.stop('a'), remove_database()
+    subprocess.run(['rm', '-r', (set(glob.glob('archive/*')) - earlier).pop() + '/base'])
+    serve_filled(lab), shows('a/x.db', 1)
+
+
+@case
+def an_old_machine_whose_history_expired_can_be_filled_from_its_successor(lab):
+    move_to_new_machine(lab, '--keep', '1s'), eventually(lambda: commit(lab, 'a', 3) and len(glob.glob('archive/*/base/*')) == 1)
+    return_to_old_machine(lab), remove_database(), serve_filled(lab), commit(lab, 'a', 4)
+    assert restored(lab)[-2:] == [3, 4] and not lab.problems('a/x.db')
