@@ -15,8 +15,8 @@ constexpr Nanos kTryEvery = std::chrono::seconds(1);
 // While the service waits, a program's last close locks the database to write its WAL back.
 bool may_pass(const Error& error, bool served_before, bool has_waited) {
     if (error.code == Errc::no_space || (error.code == Errc::busy && has_waited)) return true;
-    return served_before &&
-           (error.code == Errc::io || error.code == Errc::busy || error.code == Errc::refused);
+    return served_before && (error.code == Errc::io || error.code == Errc::unknown_outcome ||
+                             error.code == Errc::busy || error.code == Errc::refused);
 }
 
 // Shows a problem in the status, which reads the control block only while ship.lock is held.

@@ -27,7 +27,8 @@ Status finish_database(const SqliteApi& api, const Layout& layout, const StagedF
 }
 
 bool may_pass(Errc code) {
-    return code == Errc::busy || code == Errc::no_space || code == Errc::io;
+    return code == Errc::busy || code == Errc::no_space || code == Errc::io ||
+           code == Errc::unknown_outcome;
 }
 
 }  // namespace
