@@ -138,10 +138,11 @@ Exit print_saved(const Options& options, const Json& list, const std::string& sh
     const bool ends_in_own_epoch =
         text(status, "role") == "replica" && (!led || *led == last) && last != Epoch(0);
     const bool complete = !ends_in_own_epoch && !status.contains("superseded_by");
-    const std::string doubt =
-        "Not known yet: this former primary has not compared its commits with the new one; see: "
-        "tanist status " +
-        layout.argument();
+    const std::string doubt = !led ? "Not known: " + led.error().message
+                                   : "Not known yet: this former primary has not compared its "
+                                     "commits with the new one; see: "
+                                     "tanist status " +
+                                         layout.argument();
     return print_done({{"database", layout.named()}, {"diverged", list}, {"complete", complete}},
                       complete || !list.empty() ? shown : doubt, options.json);
 }

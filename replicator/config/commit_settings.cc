@@ -168,6 +168,7 @@ std::string rule_as_environment(const Layout& layout) {
 // Root may paste these words, and the database's owner can write the file. So no text is copied.
 Result<ServiceWords> read_service_words(const Layout& layout) {
     const std::string kept = TANIST_TRY(read_rule(layout.service()));
+    if (kept.empty()) return ServiceWords();
     const std::vector<TomlEntry> entries = TANIST_TRY(parse_toml(layout.service(), kept));
     const Settings file = TANIST_TRY(read_settings(layout.settings()));
     ServiceWords words;
