@@ -282,7 +282,8 @@ Status Move::copy_newest(const std::function<Status(PageList)>& write) {
 }
 
 Status Move::open_old_file() {
-    TANIST_TRY(SqliteHandle::open(api, from.path, {.switch_to_wal = true}));
+    TANIST_TRY(
+        SqliteHandle::open(api, from.path, {.switch_to_wal = true, .leaves_wal_as_found = true}));
     from.first = TANIST_TRY(stamp_of(from.path));
     for (int tries = 0; tries < kMoveRoundsMax && !view.keep(); ++tries) pause_for(kQuickRound);
     return view.keep();

@@ -111,9 +111,7 @@ Status Pack::create(const SqliteApi& api, const std::string& path) {
 }
 
 Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string& path) {
-    const bool had_wal = path_exists(path + "-wal");
-    auto handle = TANIST_TRY(SqliteHandle::open(api, path, {}));
-    if (!had_wal) handle->leave_no_wal();
+    auto handle = TANIST_TRY(SqliteHandle::open(api, path, {.leaves_wal_as_found = true}));
     // SQLite's own checkpoint runs only if write_back_when_due() does not keep up for seconds.
     TANIST_TRY(handle->run(
         "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=12000; PRAGMA busy_timeout=50;"

@@ -152,6 +152,7 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     // This open would fail anyway, but SQLite would delete the WAL and its commits first.
     if (!options.switch_to_wal && is_missing_or_empty(path) && !is_missing_or_empty(path + "-wal"))
         return invalid(path + " was emptied while its WAL was in use; end its programs");
+    const bool finds_wal = options.leaves_wal_as_found && TANIST_TRY(is_there(path + "-wal"));
     std::unique_ptr<SqliteHandle> handle(new SqliteHandle);
     handle->api_ = &api;
     handle->path_ = path;
@@ -162,10 +163,12 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
     const Status entered = handle->enter_wal_mode(options);
     // A file may look damaged only through another file's WAL. A checkpoint would make that true.
-    if (!options.checkpoints_at_close || (!entered && entered.error().code == Errc::corrupt))
+    const bool looks_damaged = !entered && entered.error().code == Errc::corrupt;
+    if (!options.checkpoints_at_close || finds_wal || looks_damaged)
         api.db_config(handle->db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, static_cast<int*>(nullptr));
     TANIST_TRY(entered);
     TANIST_TRY(handle->configure());
+    if (options.leaves_wal_as_found && !finds_wal) handle->leave_no_wal();
     TANIST_TRY(handle->find_files());
     return handle;
 }

@@ -30,6 +30,9 @@ class SqliteHandle {
         bool switch_to_wal = false;  // switch from rollback-journal mode to WAL
         int busy_timeout_ms = 2000;
         bool checkpoints_at_close = true;  // as the last connection
+        // For a connection that is not the file's owner. If there was a WAL, the close leaves it as
+        // it is, because it may be of a former file. Otherwise the last close deletes the new one.
+        bool leaves_wal_as_found = false;
         // Parsing finds damage, such as another file's WAL. For 200 tables it takes about 8 ms and
         // 1 MB. False: the schema is parsed only if the settings need that.
         bool parses_schema = true;

@@ -1,8 +1,10 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/which_database.h"
 #include "replicator/config/patterns.h"
+#include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/backup.h"
 #include "replicator/shm/pack_request.h"
@@ -40,6 +42,19 @@ bool has_removed_wal(const Layout& node, const Control& control) {
     return inode != 0 && wal && wal->inode != inode && control->wal_inode.load() == inode;
 }
 
+// A checkpoint changes the file, and the next commit replaces the WAL. If only one of them is new,
+// they may not belong together. A running engine checks each write to its own file.
+bool may_not_fit_wal(const Layout& node, const Control& control, bool engine_lives) {
+    const ControlPrimaryFile& seen = control->primary_file;
+    const Result<FileStat> file = stat_path(node.db);
+    if (!file || seen.inode == 0 || (engine_lives && file->inode == seen.inode)) return false;
+    const bool has_new_file = file->inode != seen.inode || file->modified_ns != seen.modified_ns;
+    const bool has_same_wal = !is_missing_or_empty(node.db + "-wal") &&
+                              hash64(view_of(birth_of(node.db + "-wal"))) == seen.wal_birth;
+    if (has_new_file) return has_same_wal;
+    return !has_same_wal && control.captured().frame > seen.backfilled;
+}
+
 // "": a single primary's file is the one that its log describes, as far as is known.
 std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
     const Result<Control> control = Control::open(node.control(), false, false);
@@ -47,8 +62,13 @@ std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
         return "the copy may lack commits, because the -wal was removed; end all programs first";
     if (control && (*control)->problem_topic == Topic::damage)
         return "the copy may lack commits, because the last start said: " + control->problem();
-    if (control && static_cast<Role>((*control)->role.load()) != Role::unknown)
-        return (*control)->notice_topic == Topic::restore ? control->notice() : "";
+    if (control && static_cast<Role>((*control)->role.load()) != Role::unknown) {
+        if ((*control)->notice_topic == Topic::restore) return control->notice();
+        if (!may_not_fit_wal(node, *control, engine_lives)) return "";
+        return "the copy may lack commits, because the file or its -wal has changed and is not "
+               "checked yet; see: tanist status " +
+               node.argument();
+    }
     if (!path_exists(node.waited()) || !path_exists(node.db + "-wal")) return "";
     return "the copy may lack confirmed commits, because no engine has run since the boot; start "
            "tanistd first";
@@ -75,13 +95,23 @@ std::string warning_of(const Layout& layout) {
     if (file && text(status, "role") == "primary" && follows_pack(node, file->name))
         return "the copy may be old, because this file has not caught up since the promotion; "
                "repeat this when it takes writes";
-    if (file && text(status, "role") == "replica") {
-        for (const auto& [name, sentence] : read_group_problems(node)) {
-            if (name == file->name || name == "." || name == ".problems")
-                return "the copy may be old: " + sentence;
-        }
+    const bool is_replica = text(status, "role") == "replica";
+    for (const auto& [name, sentence] : read_group_problems(node)) {
+        if (file && (name == file->name || (is_replica && (name == "." || name == ".problems"))))
+            return "the copy may be old: " + sentence;
     }
     return text(at(status, "problems"), "differs");
+}
+
+// The packer would take a second WAL for the file's state, and the replicas would go back.
+Status refuse_second_wal(const Layout& layout) {
+    const ActingAsOwner owner(layout.db);
+    const std::optional<GroupFile> file = find_group(layout);
+    if (!file) return ok_status();
+    for (const auto& [name, sentence] : read_group_problems(file->group)) {
+        if (name == file->name && !refuse_readers_of_lost_wal(layout.db)) return refused(sentence);
+    }
+    return ok_status();
 }
 
 }  // namespace
@@ -89,6 +119,7 @@ std::string warning_of(const Layout& layout) {
 Exit run_backup(const Options& options) {
     TANIST_TRY(choose_user(options));
     const Layout layout(options.target);
+    TANIST_TRY(refuse_second_wal(layout));
     std::string warning = warning_of(layout);
     const auto copy = [&](const std::string& out) {
         return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});

@@ -52,9 +52,8 @@ Status prepare_database(const Options& options, const Layout& layout) {
                                           "first, or say --create"};
     }
     TANIST_TRY(refuse_foreign_writers(layout.db, true));
-    SqliteHandle::Options how;
-    how.create = options.create;
-    how.switch_to_wal = true;
+    const SqliteHandle::Options how{
+        .create = options.create, .switch_to_wal = true, .leaves_wal_as_found = true};
     TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, how));
     return ok_status();
 }
@@ -63,7 +62,8 @@ Status prepare_database(const Options& options, const Layout& layout) {
 // A voter that steps down writes the mark first, so only its daemon may remove that.
 Result<bool> unmark_unless_fenced(const Layout& layout) {
     if (!TANIST_TRY(is_marked_read_only(linked_sqlite(), layout.db))) return false;
-    WriteHold hold = TANIST_TRY(WriteHold::take(linked_sqlite(), layout.db, kUnmarkPatience));
+    WriteHold hold = TANIST_TRY(WriteHold::take(linked_sqlite(), layout.db, kUnmarkPatience,
+                                                {.leaves_wal_as_found = true}));
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node && node.error().code != Errc::not_found) return node.error();
     if (node && (node->role != Role::primary || node->mark_pending || has_voters(layout)))

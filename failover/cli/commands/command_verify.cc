@@ -33,13 +33,9 @@ Json tables_of(const std::string& db_path, const Json& pages) {
         joined(pages, pages.size()) + ") ORDER BY 1";
     // A view of the database may have the name dbstat.
     const char* own_table = "CREATE VIRTUAL TABLE temp.pages USING dbstat(main)";
-    sqlite3* db = nullptr;
-    if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, api.stock_vfs()) == SQLITE_OK &&
-        load_schema(api, db, db_path).rc == SQLITE_OK &&
-        api.exec(db, own_table, nullptr, nullptr, nullptr) == SQLITE_OK) {
-        for (const auto& row : query(api, db, sql).rows) tables.push_back(row[0]);
-    }
-    api.close(db);
+    const auto db = SqliteHandle::open(api, db_path, {.leaves_wal_as_found = true});
+    if (!db || !(*db)->run(own_table)) return tables;
+    for (const auto& row : query(api, (*db)->connection(), sql).rows) tables.push_back(row[0]);
     return tables;
 }
 

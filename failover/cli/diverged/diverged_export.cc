@@ -324,7 +324,7 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(tail.open(directory + "/log", key_file));
     TANIST_TRY(refuse_before_sync(layout, *tail.log));
     std::unique_ptr<SqliteHandle> database =
-        TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
+        TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {.leaves_wal_as_found = true}));
     PageReader present = TANIST_TRY(PageReader::open(*database));
     // The daemon applies meanwhile, and may move rows between pages.
     TANIST_TRY(database->run("BEGIN"));

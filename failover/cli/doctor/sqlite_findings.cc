@@ -105,9 +105,15 @@ void find_sqlite_version(Findings& findings) {
     }
 }
 
-// Read-only: a read-only connection never checkpoints or deletes the WAL when it closes.
+// A read-only connection never checkpoints. It deletes a WAL only beside an empty file.
 void find_database(const Layout& layout, Findings& findings) {
     const SqliteApi& api = linked_sqlite();
+    const std::string wal = layout.db + "-wal";
+    if (is_missing_or_empty(layout.db) && !is_missing_or_empty(wal)) {
+        return findings.fails("database", "is empty, and its -wal is not",
+                              "end its programs; promote a replica, or restore the file");
+    }
+    const bool had_wal = path_exists(wal);
     sqlite3* db = nullptr;
     int rc = api.open_v2(layout.db.c_str(), &db, SQLITE_OPEN_READONLY, api.stock_vfs());
     std::string reason = api.errmsg(db);
@@ -142,6 +148,9 @@ void find_database(const Layout& layout, Findings& findings) {
     }
     api.close(db);
     if (rc == SQLITE_OK) find_mark(layout, findings);
+    // A script may take a -wal for a sign that the database is in use.
+    if (had_wal || !path_exists(wal) || !is_missing_or_empty(wal)) return;
+    if (const auto last = SqliteHandle::open(api, layout.db, {})) (*last)->leave_no_wal();
 }
 
 }  // namespace tanist

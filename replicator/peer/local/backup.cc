@@ -95,9 +95,7 @@ std::optional<Position> captured_position(const Layout& layout, const WalIndexHe
 Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
     const ActingAsOwner owner(layout.db);
     TANIST_TRY(check_directory(layout.db, layout.directory));
-    const bool had_wal = path_exists(layout.db + "-wal");
-    moment.database = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
-    if (!had_wal) moment.database->leave_no_wal();
+    moment.database = TANIST_TRY(SqliteHandle::open(api, layout.db, {.leaves_wal_as_found = true}));
     moment.file = TANIST_TRY(SharedLock::open(layout.db));
     moment.overwrites.follow(moment.file);
     const Result<NodeFile> node = read_node_file(layout.node());

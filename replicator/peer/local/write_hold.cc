@@ -94,7 +94,7 @@ Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patienc
 
 // A restored file may have taken the path just now. It must not get the former file's WAL.
 Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db) {
-    auto handle = TANIST_TRY(SqliteHandle::open(api, db, {.checkpoints_at_close = false}));
+    auto handle = TANIST_TRY(SqliteHandle::open(api, db, {.leaves_wal_as_found = true}));
     return has_mark(*handle);
 }
 
