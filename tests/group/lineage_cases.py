@@ -232,7 +232,7 @@ def return_to_old_machine(lab):
 
 @case
 def an_old_machine_that_boots_after_its_history_expired_does_not_become_the_backup(lab):
-    move_to_new_machine(lab, '--keep', '1s'), eventually(lambda: commit(lab, 'a', 3) and len(glob.glob('archive/*/base/*')) == 1)
+    move_to_new_machine(lab, '--keep', '1s'), eventually(lambda: commit(lab, 'a', 3) and len(glob.glob('archive/*/base')) == 1)
     (successor,), _ = glob.glob('archive/*/base'), return_to_old_machine(lab)
     serve_filled(lab, '--keep', '1s'), has_problem(lab, 'a', 'former cluster')
     assert 'former cluster' in str(lab.tanist('restore', 'archive', 'out.db')) and os.listdir(successor)
