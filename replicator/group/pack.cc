@@ -465,8 +465,9 @@ Status Pack::publish(const std::string& name, PackedFile& file, const PageList& 
          file.identity, modified, file.wal_end, file.id});
 }
 
-Status Pack::forget_wal(const std::string& name) {
-    return sql_.run("UPDATE files SET modified = 0 WHERE name = ?", {view_of(name)});
+Status Pack::record_catch_up(const std::string& name, int64_t identity) {
+    return sql_.run("UPDATE files SET modified = 0, identity = ? WHERE name = ?",
+                    {identity, view_of(name)});
 }
 
 Status Pack::rename(int64_t id, const std::string& from, const std::string& to) {

@@ -117,7 +117,8 @@ class Pack {
     Result<bool> stage(const PackedFile& file, uint32_t pgno, ByteView image);
     // Stores `file` under the name, in place of any other, and gives it a new tag.
     Status publish(const std::string& name, PackedFile& file, const PageList& changed);
-    Status forget_wal(const std::string& name);  // the file needs the recorded WAL no more
+    // The primary's file with this identity has the packed state, and needs no recorded WAL.
+    Status record_catch_up(const std::string& name, int64_t identity);
     Status rename(int64_t id, const std::string& from, const std::string& to);
     Status remove(const std::string& name);
 

@@ -233,7 +233,7 @@ Result<bool> Packer::catch_up(const std::string& name) {
     TANIST_TRY(updated);
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     TANIST_TRY(write_names(layout_.doubted(), doubted));
-    TANIST_TRY(pack_->forget_wal(name));  // a reader may have kept the update out of the file
+    TANIST_TRY(pack_->record_catch_up(name, known.place.stamp.identity()));
     NameSet rest = behind_;
     rest.erase(name);
     TANIST_TRY(write_names(layout_.behind(), rest));

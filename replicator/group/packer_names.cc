@@ -34,7 +34,8 @@ Status move_to_list(NameSet& added, const std::string& path) {
     return ok_status();
 }
 
-bool is_unwritten_since(const FilePlace& known, const FilePlace& now) {
+bool is_unwritten_since(const FilePlace& known, FilePlace now) {
+    now.stamp.changed_ns = known.stamp.changed_ns;  // a chmod writes nothing
     const bool is_same_wal =
         now.wal.salt == known.wal.salt && now.wal.max_frame == known.wal.max_frame;
     return now.stamp == known.stamp && (now.wal.max_frame == 0 || is_same_wal);
@@ -372,8 +373,8 @@ void Packer::spare_removed_wals(std::vector<std::string>& to_mark) {
 }
 
 // The list may have been removed or cut. A file belongs on it if the pack has another node's state
-// that the file never had. But the ledger may be older than a catch-up. So a file that has changed
-// since stays the truth, and the replicas keep their former state.
+// that the file never had. But a kill may come before the pack records a catch-up. So a file that
+// has changed stays the truth, and the pack's state of it is saved.
 Status Packer::complete_behind() {
     const auto pack = Pack::open(api_, layout_.db);
     if (!pack || !(*pack)->begin_read()) return ok_status();  // the first round reports it
@@ -385,11 +386,13 @@ Status Packer::complete_behind() {
             tag_of_earlier_boot((*packed)->tag) == tag_of_earlier_boot(known.tag))
             continue;
         FileView view(api_, layout_.path_of(name));
-        if (view.refresh_steadily() && is_unwritten_since(known.place, view.place())) {
+        const bool is_viewed = view.refresh_steadily().ok();
+        if (view.place().stamp.identity() == (*packed)->identity) continue;
+        if (is_viewed && is_unwritten_since(known.place, view.place())) {
             note(NoteLevel::warning, "a database lacks commits of the pack", {{"name", name}});
             behind_.insert(name);
         } else {
-            overwritten_.insert(name);
+            unsaved_tags_.insert(std::to_string((*packed)->tag));
         }
     }
     return behind_.size() == listed ? ok_status() : write_names(layout_.behind(), behind_);

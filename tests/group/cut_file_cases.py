@@ -169,7 +169,7 @@ def a_late_file_that_has_caught_up_keeps_its_own_commits_after_a_kill(lab):
     behind = promote_with_late_files(lab)
     lab.start('b'), eventually(lambda: not behind.exists()), lab.streams('b', 0), lab.kill('b')
     run(B, 'INSERT INTO t VALUES(3)'), lab.start('b'), lab.streams('b', 0)
-    assert values(B) == [1, 2, 3] and not lab.saved('b')
+    assert values(B) == [1, 2, 3] and not lab.saved('b') and 'replaced' not in open('b.log').read()
 
 
 def with_older_mount_point(lab):
@@ -211,16 +211,22 @@ def a_rule_that_lacks_whole_lines_is_not_believed(lab):
 
 @case
 def a_kill_within_a_catch_up_takes_no_later_commit(lab):
-    promote_with_late_files(lab), os.symlink('-tanist/behind', 'stop')
-    with lab.failing_disk(RENAMES_STOP='stop'):  # x.db has caught up, and has left the list
+    behind, _ = promote_with_late_files(lab), os.symlink('-tanist/behind', 'stop')
+    with lab.failing_disk(RENAMES_STOP='stop'):  # one file has caught up, and has left the list
         daemon = lab.spawn([lab.build + '/tanistd', '--listen', lab.endpoint('b'), '--db', 'b/'], 'b.log')
     eventually(lambda: os.path.exists('stop.seen')), daemon.kill(), daemon.wait()
-    lab.program(B, "PRAGMA tanist_ack='async'; INSERT INTO t VALUES(3)"), lab.start('b'), shows('b/y.db', 1, 2), lab.streams('b', 0)
-    assert values(B) == [1, 2, 3]
+    first, late = ('b/y.db', B) if 'x.db' in behind.read_text() else (B, 'b/y.db')
+    lab.program(first, "PRAGMA tanist_ack='async'; INSERT INTO t VALUES(3)"), lab.start('b'), shows(late, 1, 2), lab.streams('b', 0)
+    assert values(first) == [1, 2, 3]
 
 
 @case
-def a_late_file_that_was_written_without_its_list_leaves_the_former_state_on_the_replicas(lab):
+def the_commits_of_a_late_file_that_was_written_without_its_list_are_saved(lab):
     promote_with_late_files(lab, 'abc').unlink(), lab.program(B, "PRAGMA tanist_ack='async'; INSERT INTO t VALUES(3)")
     lab.start('b'), shows('c/x.db', 1, 3)
-    assert [values(path) for path in glob.glob('c/.group-tanist/removed/*x.db*')] == [[1, 2]]
+    assert [values(path) for path in glob.glob('c/.group-tanist/removed/*x.db*')] == [[1, 2]] and len(lab.saved('b')) == 1
+
+
+@case
+def a_chmod_of_a_late_file_without_its_list_takes_no_confirmed_commit(lab):
+    promote_with_late_files(lab).unlink(), os.chmod(B, 0o600), lab.start('b'), shows(B, 1, 2)
