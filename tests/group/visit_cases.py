@@ -82,8 +82,8 @@ def a_backup_after_a_last_close_without_a_daemon_does_not_warn(lab):
 @case
 def a_backup_begins_no_second_wal_in_a_group(lab):
     create(A, 1), lab.cluster(), insert(db := lab.waiting(A, 'applied:1'), 2)
-    os.remove(A + '-wal'), os.remove(A + '-shm'), eventually(lambda: lab.databases('a')['problems'])
-    assert 'let that program close' in str(lab.tanist('backup', A, 'out').get('error')) and values(B) == [1, 2]
+    os.remove(A + '-wal'), os.remove(A + '-shm')
+    assert 'let them close it' in str(lab.tanist('backup', A, 'out').get('error')) and values(B) == [1, 2]
 
 
 @case
@@ -98,3 +98,10 @@ def doctor_and_init_leave_no_wal_beside_a_closed_database(lab):
     for command in 'doctor', 'init':
         lab.tanist(command, A)
         assert not os.path.exists(A + '-wal'), command
+
+
+@case
+def init_deletes_no_wal_of_an_emptied_file(lab):
+    create(A, 1), lab.program(A, 'INSERT INTO t VALUES(2)'), lab.processes[-1].kill(), lab.processes[-1].wait(), os.truncate(A, 0)
+    assert 'its -wal is not' in str(lab.tanist('init', A)) and os.path.getsize(A + '-wal')
+    lab.must('init', A, '--create')

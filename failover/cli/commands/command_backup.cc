@@ -4,7 +4,9 @@
 #include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
+#include "replicator/os/event.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/backup.h"
 #include "replicator/shm/pack_request.h"
@@ -12,6 +14,8 @@
 
 namespace tanist {
 namespace {
+
+constexpr Nanos kOpenPatience = 1s;  // a program locks a database before it makes the WAL
 
 Status choose_user(const Options& options) {
     if (acting_user() != 0) return ok_status();
@@ -106,12 +110,12 @@ std::string warning_of(const Layout& layout) {
 // The packer would take a second WAL for the file's state, and the replicas would go back.
 Status refuse_second_wal(const Layout& layout) {
     const ActingAsOwner owner(layout.db);
-    const std::optional<GroupFile> file = find_group(layout);
-    if (!file) return ok_status();
-    for (const auto& [name, sentence] : read_group_problems(file->group)) {
-        if (name == file->name && !refuse_readers_of_lost_wal(layout.db)) return refused(sentence);
+    if (!find_group(layout)) return ok_status();
+    for (const Instant give_up = boot_now() + kOpenPatience;; pause_for(1ms)) {
+        const Status alone = refuse_readers_of_lost_wal(layout.db);
+        if (alone) return alone;
+        if (boot_now() >= give_up) return refused(alone.error().message);
     }
-    return ok_status();
 }
 
 }  // namespace

@@ -46,6 +46,12 @@ Status prepare_database(const Options& options, const Layout& layout) {
                        " is missing or empty, and its archive would follow an empty one; run "
                        "tanist restore, or to begin anew say --create");
     }
+    // SQLite would delete that WAL.
+    if (is_missing && !options.create && !is_missing_or_empty(layout.db + "-wal")) {
+        return refused(layout.db +
+                       " is missing or empty, and its -wal is not; restore the file, or to begin "
+                       "anew say --create");
+    }
     if (!path_exists(layout.db) && !options.create) {
         return Error{Errc::not_found, layout.db +
                                           " does not exist; let the application make it "
