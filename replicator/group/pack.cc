@@ -470,11 +470,11 @@ Status Pack::record_catch_up(const std::string& name, int64_t identity) {
                     {identity, view_of(name)});
 }
 
-Status Pack::rename(int64_t id, const std::string& from, const std::string& to) {
+Status Pack::rename(const PackedFile& file, const std::string& from, const std::string& to) {
     TANIST_TRY(add_change({0, to, from}, {}, {}));
     TANIST_TRY(sql_.run("UPDATE files SET name = NULL WHERE name = ?", {view_of(to)}));
-    return sql_.run("UPDATE files SET name = ?, txn = ? WHERE id = ?",
-                    {view_of(to), transaction_, id});
+    return sql_.run("UPDATE files SET name = ?, txn = ?, identity = ? WHERE id = ?",
+                    {view_of(to), transaction_, file.identity, file.id});
 }
 
 Status Pack::remove(const std::string& name) {

@@ -119,7 +119,8 @@ class Pack {
     Status publish(const std::string& name, PackedFile& file, const PageList& changed);
     // The primary's file with this identity has the packed state, and needs no recorded WAL.
     Status record_catch_up(const std::string& name, int64_t identity);
-    Status rename(int64_t id, const std::string& from, const std::string& to);
+    // Stores `file.identity`, too.
+    Status rename(const PackedFile& file, const std::string& from, const std::string& to);
     Status remove(const std::string& name);
 
     // The files with staged or surplus pages, and those without a name.

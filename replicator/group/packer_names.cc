@@ -463,7 +463,7 @@ Status Packer::find_renames() {
     for (const int64_t identity : identities) {
         for (const std::string& name : ledger_.names_of(identity)) owners.emplace(identity, name);
     }
-    std::map<std::string, std::tuple<std::string, int64_t, KnownFile>> renames;
+    std::map<std::string, std::tuple<std::string, PackedFile, KnownFile>> renames;
     for (const auto& [name, stamp] : strangers) {
         const std::string& from = owners[stamp.identity()];
         if (!check_name(from)) continue;
@@ -472,21 +472,26 @@ Status Packer::find_renames() {
         const bool is_proved =
             stamp.born_ns != 0 || stamp.modified_ns == known.place.stamp.modified_ns;
         if (!is_proved || (left && left->identity() == stamp.identity())) continue;
-        const auto moved = pack_->find(from);
+        auto moved = pack_->find(from);
         const auto replaced = pack_->find(name);
         if (!moved || !replaced) return moved ? replaced.error() : moved.error();
+        if (!*moved) continue;
+        PackedFile& file = **moved;
+        // After a kill the ledger may be old, and another database may have that name by now.
+        if (file.identity != stamp.identity() && file.life != known.life) continue;
+        if (!behind_.contains(from)) file.identity = stamp.identity();  // see complete_behind()
         if (*replaced) untidy_.insert((*replaced)->id);
-        if (*moved) renames[from] = {name, (*moved)->id, known};
+        renames[from] = {name, file, known};
     }
     for (const auto& [from, rename] : renames) {
         if (behind_.contains(from)) TANIST_TRY(keep_behind(from, std::get<0>(rename)));
     }
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {
-        const auto& [to, id, known] = rename;
+        const auto& [to, file, known] = rename;
         start_over(from);
         start_over(to);
-        TANIST_TRY(pack_->rename(id, from, to));
+        TANIST_TRY(pack_->rename(file, from, to));
         ledger_.set(to, known);
         control_->group.renamed.fetch_add(1);
         note(NoteLevel::info, "database renamed", {{"name", to}, {"from", from}});
