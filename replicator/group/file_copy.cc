@@ -403,7 +403,8 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
         handle_ = std::move(*opened);
         page_bytes_ = packed.page_bytes;
         truncation_ = std::move(truncation);
-        if (stamp != known_.place.stamp) record_state({.life = packed.life}, {});
+        if (stamp != known_.place.stamp)
+            record_state({.tag = tag_of_earlier_boot(known_.tag), .life = packed.life}, {});
         known_.place.stamp = stamp;
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
@@ -424,7 +425,7 @@ Status FileCopy::record_wal() {
     const auto header = handle_->header();
     const Result<WalCheckpointInfo> info = handle_->checkpoint_info();
     if (!header || !*header || !info) {
-        known_.tag = 0;
+        known_.tag = tag_of_earlier_boot(known_.tag);
         return Error{Errc::busy, path_ + ": the wal-index does not settle"};
     }
     known_.place.wal = **header;

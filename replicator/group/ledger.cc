@@ -14,6 +14,7 @@ namespace {
 constexpr uint32_t kLedgerMagic = 0x314C'4E54;  // "TNL1"
 constexpr uint64_t kLedgerBytesMax = 1u << 30;
 constexpr Nanos kSaveFilesEvery = std::chrono::seconds(30);
+constexpr int kPauseAfterSave = 100;  // times its duration, because files may change in crowds
 constexpr Nanos kLogAgainAfter = 600s;
 constexpr Nanos kSaveProblemsEvery = std::chrono::milliseconds(500);
 
@@ -130,13 +131,17 @@ KnownFile Ledger::get(const std::string& name) const {
 void Ledger::set(const std::string& name, const KnownFile& known) {
     KnownFile& entry = files_[name];
     const int64_t identity = known.place.stamp.identity();
-    if (entry.tag == 0 || known.tag == 0 || entry.place.stamp.identity() != identity) {
+    const bool is_other_file =
+        (entry.tag == 0) != (known.tag == 0) || entry.place.stamp.identity() != identity;
+    if (is_other_file) {
         by_identity_.erase({entry.place.stamp.identity(), name});
         if (known.tag != 0) by_identity_.emplace(identity, name);
     }
-    files_changed_ |= entry.tag != known.tag || entry.place.stamp != known.place.stamp ||
-                      entry.place.stamp_counts != known.place.stamp_counts ||
-                      entry.marked != known.marked;
+    if (entry.tag != 0 || known.tag != 0)
+        saves_soon_ |= is_other_file || entry.life != known.life || entry.marked != known.marked;
+    files_changed_ |= saves_soon_ || entry.tag != known.tag ||
+                      entry.place.stamp != known.place.stamp ||
+                      entry.place.stamp_counts != known.place.stamp_counts;
     entry = known;
     if (known.tag == 0) files_.erase(name);
 }
@@ -229,7 +234,8 @@ void Ledger::publish(ControlGroup& shown) {
         std::ranges::all_of(files_, [&](const auto& one) { return problems_.contains(one.first); });
     problems_changed_ |= std::exchange(all_fail_, all_fail) != all_fail;
     const Instant now = boot_now();
-    if (now - files_saved_ >= kSaveFilesEvery) save();
+    const Nanos age = now - files_saved_;
+    if (age >= kSaveFilesEvery || (saves_soon_ && age >= kPauseAfterSave * save_took_)) save();
     if (!problems_changed_ || now - problems_saved_ < kSaveProblemsEvery) return;
     problems_saved_ = now;
     problems_changed_ = !save_problems();
@@ -238,7 +244,10 @@ void Ledger::publish(ControlGroup& shown) {
 
 void Ledger::save() {
     files_saved_ = boot_now();
-    if (files_changed_) files_changed_ = !save_files();
+    if (!files_changed_) return;
+    files_changed_ = !save_files();
+    saves_soon_ = false;
+    save_took_ = boot_now() - files_saved_;
 }
 
 }  // namespace tanist

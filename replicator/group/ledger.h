@@ -4,6 +4,9 @@
 // The saved states only spare work. They are compared with file and pack before they are believed,
 // and only identities outlast a boot: a power cut may keep a file's stamp and lose its pages. A
 // file of which nothing is known is compared with the pack page by page.
+//
+// Names, identities, lives and marks tell the next daemon which file is which database. So a change
+// of those is saved soon. A kill may still come first.
 #pragma once
 
 #include <map>
@@ -83,6 +86,8 @@ class Ledger {
     std::set<std::pair<int64_t, std::string>> by_identity_;  // one entry for each of `files_`
     std::map<std::string, std::string> problems_;
     bool files_changed_ = false;
+    bool saves_soon_ = false;
+    Nanos save_took_{0};
     std::string logged_;  // the last problem that was logged
     Instant logged_at_;
     bool all_fail_ = false;  // each database has a problem, so the node has one

@@ -1,0 +1,61 @@
+"""A killed daemon may leave a ledger that is older than its files. The next one mistakes no file for another."""
+from groups import *
+from sync_cases import A, B
+
+
+def ledger(node):
+    return pathlib.Path(node + '/.group-tanist/ledger')
+
+
+def switch_over(lab):
+    """Returns the new primary's ledger. Its pack still has the identities of the former primary's files."""
+    create(A, 1), create('a/y.db', 7), lab.cluster(), shows(B, 1), shows('b/y.db', 7), lab.stop('b')
+    old = ledger('b').read_bytes()
+    lab.start('b'), lab.streams('a'), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b')
+    return old
+
+
+def restarts_quietly(lab, old, meanwhile=lambda: None):
+    lab.streams('b'), lab.kill('b'), ledger('b').write_bytes(old), meanwhile()
+    before, said = removed('a'), len(open('b.log').read())
+    lab.start('b'), lab.streams('b'), become_equal('b', 'a')
+    assert removed('a') == before and not lab.saved('b') and 'database re' not in open('b.log').read()[said:]
+
+
+@case
+def an_old_ledger_repeats_no_rename(lab):
+    old = switch_over(lab)
+    os.rename(B, 'b/old.db'), shows('a/old.db', 1), create(B, 2), shows(A, 2), restarts_quietly(lab, old)
+
+
+@case
+def an_old_ledger_takes_no_renamed_file_for_a_replaced_one(lab):
+    old = switch_over(lab)
+    os.rename(B, 'b/z.db'), shows('a/z.db', 1), restarts_quietly(lab, old, lambda: run('b/z.db', 'INSERT INTO t VALUES(2)'))
+
+
+@case
+def an_old_ledger_takes_no_file_for_a_late_one_that_has_replaced_another(lab):
+    old = switch_over(lab)
+    os.rename('b/y.db', B), shows(A, 7), eventually(lambda: removed('a')), restarts_quietly(lab, old)
+
+
+def add_database(lab, node):
+    """Returns when the node's ledger has the new database, well before the routine save."""
+    create(A, 1), lab.cluster(), shows(B, 1), create('a/new.db', 5), shows('b/new.db', 5)
+    eventually(lambda: ledger(node).exists() and b'new.db' in ledger(node).read_bytes(), seconds=25)
+
+
+@case
+def a_hard_link_does_not_take_the_place_of_a_new_database_after_a_kill(lab):
+    add_database(lab, 'a'), lab.kill('a'), os.link('a/new.db', 'a/backup.db'), lab.start('a')
+    eventually(lambda: 'backup.db is a second name' in str(lab.databases('a'))), run('a/new.db', 'INSERT INTO t VALUES(6)'), shows('b/new.db', 5, 6)
+
+
+@case
+def a_killed_replica_knows_the_file_that_it_has_made(lab):
+    add_database(lab, 'b'), os.chmod('b/new.db', 0o640)
+    with lab.write_lock('b/new.db'):
+        insert(lab.waiting('a/new.db'), 6), eventually(lambda: lab.databases('b')['problems']), lab.kill('b')
+    lab.start('b'), shows('b/new.db', 5, 6)
+    assert not removed('b') and os.stat('b/new.db').st_mode & 0o777 == 0o640
