@@ -3,6 +3,7 @@
 #include <map>
 
 #include "failover/adapters/hard_state_store.h"
+#include "failover/core/list_change.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
@@ -76,13 +77,15 @@ const MemberList& Elections::list() {
 }
 
 // The sender may have been away when the operator made the members forget these voters. So their
-// author must lead now, or have just founded them.
+// author must lead now, or have just founded them. Or this process has followed it, and its next
+// election may need this node's vote.
 bool Elections::is_in_force(const MemberList& received) {
     const Member* author = list_.node_of(received.author);
     if (author == nullptr || author->endpoint.empty()) author = received.node_of(received.author);
-    if (author == nullptr || !author_polls_.allows(boot_now())) return false;
+    if (author == nullptr || !status_polls_.allows(boot_now())) return false;
     const auto said = poll_status(site_.layout, site_.settings, {*author}, kPollPatience)[0];
-    return said.votes && (said.leads || said.elected == Epoch(0)) &&
+    const bool has_led = author->holds(site_.host.epoch_guard().greeted().leader);
+    return said.votes && (said.leads || said.elected == Epoch(0) || has_led) &&
            said.list == std::pair(received.epoch, received.version);
 }
 
@@ -450,9 +453,28 @@ Status Elections::move(const std::string& name, const std::string& endpoint) {
     return change_member_list(site_.layout, change);
 }
 
-// If the host does not start again, revive() says why.
+// A voter renews the lease only at the address that the host knows, so the moved ones are asked.
+bool Elections::will_elect_at(const VoterList& next) {
+    if (will_elect(next.config, next.config)) return true;
+    if (!status_polls_.allows(boot_now())) return false;
+    std::vector<NodeKey> present = host_->present_voters(Instant());
+    for (const Member& voter : next.addresses) {
+        const bool may_answer =
+            voter != *voters_.find(voter.key) && std::ranges::count(present, voter.key) == 0;
+        if (may_answer &&
+            poll_status(site_.layout, site_.settings, {voter}, kPollPatience)[0].votes)
+            present.push_back(voter.key);
+    }
+    return failover::can_elect(next.config, present, host_->view().suspect_voters);
+}
+
+// A new host needs an election, so a leader keeps its term until it can win one. If the host does
+// not start again, revive() says why.
 void Elections::follow_addresses() {
-    if (!host_ || voters_of(voters_.config, list(), voters_) == voters_) return;
+    const VoterList next = voters_of(voters_.config, list(), voters_);
+    if (!host_ || next == voters_) return;
+    if (may_change_list(host_->view(), next.config, false, boot_now()) && !will_elect_at(next))
+        return;
     stop_for_new_list();
     static_cast<void>(start());
 }

@@ -99,6 +99,7 @@ class Elections {
     // `told`: the member list that has these voters; null: this node makes it.
     Status adopt(const failover::Config& voters, const NodeKey& founder,
                  const MemberList* received = nullptr);
+    bool will_elect_at(const VoterList& next);  // with these addresses
     void follow_addresses();
     void stop_for_new_list();
     Status check_ballot();  // requires: failover is manual, and no host runs
@@ -118,6 +119,7 @@ class Elections {
     void publish_outcome(const std::string& problem, const Status& done);
     void enter_answers();
     Status check_answer(const Member& member) const;
+    Status check_cluster(const Member& member) const;
     Status found();
     Status announce_list(Epoch epoch);
     Result<std::optional<failover::Config>> next_voters(const failover::NodeView& view,
@@ -159,7 +161,7 @@ class Elections {
     std::vector<Member> started_with_;     // the members of that host
     bool has_got_message_ = false;         // that host, from another voter
     std::atomic<int> votes_queued_{0};
-    RateLimit author_polls_{2s, 4};       // each may hold this thread for a second
+    RateLimit status_polls_{2s, 4};       // each may hold this thread for a second
     RateLimit revivals_{2s};              // restarts of the host
     std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two

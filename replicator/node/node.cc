@@ -298,8 +298,12 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
         if (message && may_count(vote->from)) elections_.deliver({vote->from, std::move(*message)});
     } else if (const auto* voters = std::get_if<Voters>(&*body)) {
         const Position synced = may_count(voters->from) ? elections_.synced_log() : Position{};
+        const ClusterId cluster = peer_auth_.list().cluster;
         send_message(peer_auth_.link(), incoming.from,
-                     {{.session = envelope.session, .epoch = synced.epoch, .lsn = synced.lsn},
+                     {{.session = envelope.session,
+                       .epoch = synced.epoch,
+                       .lsn = synced.lsn,
+                       .offset = cluster.is_zero() ? 0 : hash64(cluster.bytes)},
                       elections_.take_voters(*voters)});
     } else if (const auto* command = std::get_if<Command>(&*body)) {
         commands_.take(incoming, envelope.session, *command);

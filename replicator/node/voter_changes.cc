@@ -74,9 +74,23 @@ Status Elections::check_answer(const Member& member) const {
         return refused(member.name +
                        " answers with the key of another member; remove one of the two");
     }
-    if (said->second.facts.witness == member.witness) return ok_status();
+    if (said->second.facts.witness == member.witness) return check_cluster(member);
     return refused(member.name + (member.witness ? " holds data; add it without --witness"
                                                  : " is a witness; add it with --witness"));
+}
+
+// A node of another cluster answers, too. But it ignores the list, so its vote would never come.
+Status Elections::check_cluster(const Member& member) const {
+    const uint64_t cluster = answers_.at(member.endpoint).cluster_hash;
+    if (cluster == hash64(role_.file().cluster.bytes)) return ok_status();
+    if (cluster != 0)
+        return refused(member.name + " belongs to another cluster; give it a new directory");
+    if (member.witness) return ok_status();  // it takes the cluster of its first list
+    const PeerReport report = site_.control.peer_at(member.endpoint).value_or(PeerReport{});
+    if (report.state == PeerState::syncing || report.state == PeerState::streaming)
+        return ok_status();
+    return Error{Errc::unreachable, member.name + " does not follow" +
+                                        (report.reason.empty() ? "" : ": " + report.reason)};
 }
 
 // -- founding
@@ -288,6 +302,8 @@ void Elections::attempt_change() {
         changed = Error{Errc::busy, "elections are paused (tanist resume)"};
     } else if (*next) {
         changed = change_voters(view, now, **next);
+    } else if (voters_of(now, list_, voters_) != voters_) {
+        changed = Error{Errc::busy, "a new address needs an election; start the other voters"};
     }
     publish_outcome("the voters are not changed yet", changed);
 }

@@ -50,12 +50,13 @@ void MemberListSender::ask(const MemberLink& member) {
                  Voters{peer_auth_.identity().key(), {}});
 }
 
-bool MemberListSender::takes(const MemberLink& member, const Body& body) {
+bool MemberListSender::takes(const MemberLink& member, const Envelope& envelope, const Body& body) {
     if (const auto* facts = std::get_if<VotersHave>(&body)) {
         // A voter may have taken its new key from a list of voters that has lost. It then gets no
         // token, and so no session, until that key has a vote.
         end_rotation(member.server);
-        if (asked_.erase(member.endpoint) != 0) host_->heard({member.endpoint, *facts});
+        if (asked_.erase(member.endpoint) != 0)
+            host_->heard({member.endpoint, *facts, envelope.offset});
         return true;
     }
     if (const auto* have = std::get_if<MembersHave>(&body)) {

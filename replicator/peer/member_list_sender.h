@@ -39,7 +39,7 @@ class MemberListSender {
     // A node has shown that it uses `key`. Takes its old key off the list.
     void end_rotation(const NodeKey& key);
     // Returns true if it handled the message.
-    bool takes(const MemberLink& member, const Body& body);
+    bool takes(const MemberLink& member, const Envelope& envelope, const Body& body);
     // Call regularly: reads a changed list file, and continues a rotation. `members`: all that must
     // keep the list. `links`: the connected ones. May replace the PeerAuth's identity.
     void maintain(const std::vector<Member>& members, const std::vector<MemberLink>& links);

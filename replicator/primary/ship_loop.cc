@@ -249,7 +249,7 @@ void ShipLoop::receive_all() {
             continue;
         }
         const MemberLink member{incoming->from, peer.session, peer.server, peer.member.endpoint};
-        if (member_list_sender_->takes(member, *body)) continue;
+        if (member_list_sender_->takes(member, *envelope, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
             if (envelope->session != peer.session) continue;
             const Result<bool> set_back = was_set_back(peer, *welcome, Lsn(envelope->offset));

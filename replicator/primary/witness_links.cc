@@ -55,7 +55,7 @@ bool WitnessLinks::takes(const Incoming& incoming, const Envelope& envelope) {
     peer.unanswered = 0;
     if (!incoming.caller.node.is_zero()) peer.server = incoming.caller.node;
     const MemberLink member{peer.link, peer.session, peer.server, found->first};
-    member_list_sender_.takes(member, *body);
+    member_list_sender_.takes(member, envelope, *body);
     member_list_sender_.end_rotation(peer.server);
     return true;
 }

@@ -1,0 +1,63 @@
+"""Each change of the voters needs an election. A change after which that election must fail is not made."""
+import shutil
+
+from groups import *
+from voter_cases import commit_in, elect, voters
+
+
+def notices(lab, node, words):
+    eventually(lambda: words in (lab.must('status', node).get('notice') or ''))
+
+
+def found_other_cluster(lab, nodes, *options):
+    own = lab.options
+    os.mkdir(nodes[0]), create(nodes[0] + '/x.db'), lab.cluster(nodes, *options)
+    lab.options = own
+
+
+def adds_without_a_vote(lab, start, reason):
+    a, _, c = elect(lab, 'abc', 'durable:1')
+    start(), lab.kill(c), lab.add(a, 'd'), notices(lab, a, reason)
+    assert voters(lab, a) == 3 and not commit_in(lab, a, '60s')
+    return a
+
+
+@case
+def a_replica_of_another_cluster_gets_a_vote_only_with_a_new_directory(lab):
+    a = adds_without_a_vote(lab, lambda: (found_other_cluster(lab, 'ed'), lab.kill('e')), 'another cluster')
+    lab.kill('d'), shutil.rmtree('d'), lab.start('d'), eventually(lambda: voters(lab, a) == 4)
+
+
+@case
+def the_daemon_of_a_single_database_gets_no_vote_in_a_group(lab):
+    adds_without_a_vote(lab, lambda: (os.mkdir('d'), lab.serve('d', '--db', 'd/x.db')), 'does not follow: ')
+
+
+@case
+def another_primary_gets_no_vote(lab):
+    adds_without_a_vote(lab, lambda: (os.mkdir('d'), lab.must('init', 'd'), lab.start('d')), 'not changed yet')
+
+
+@case
+def the_witness_of_another_cluster_gets_no_vote(lab):
+    a = elect(lab, 'abc', 'durable:1')[0]
+    found_other_cluster(lab, 'dew', *AUTOMATIC), eventually(lambda: voters(lab, 'w') == 3)
+    lab.add(a, 'w'), notices(lab, a, 'another cluster')
+    assert voters(lab, a) == 3
+
+
+@case
+def a_member_that_has_forgotten_its_voters_votes_in_the_election_that_needs_it(lab):
+    a, _, c, d = elect(lab, 'abcd', 'durable:1')
+    lab.must('members', 'remove', a, lab.endpoint(d)), eventually(lambda: voters(lab, a) == 3), lab.leader()
+    lab.stop(d), lab.must('members', 'forget-voters', d), lab.start(d), lab.kill(c), lab.add(a, d)
+    eventually(lambda: voters(lab, a) == 4), eventually(lambda: not commit_in(lab, a, '2s'))
+
+
+@case
+def a_move_of_a_dead_member_waits_until_an_election_can_follow(lab):
+    a, b, c = elect(lab, 'abc', 'async', max_lag_on_failover='off')
+    lab.kill(c), [lab.must('members', 'move', node, lab.endpoint(c), lab.endpoint('z')) for node in (a, b)]
+    notices(lab, a, 'a new address needs an election')
+    assert not commit_in(lab, a, '60s')
+    lab.serve('z', '--db', c + '/'), eventually(lambda: not commit_in(lab, a, '2s') and len(values(c + '/x.db')) > 1)
