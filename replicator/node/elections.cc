@@ -20,6 +20,7 @@ constexpr Nanos kShipPatience = 10s;
 constexpr Nanos kShipPatienceIfSync = 1s;  // the replicas have every confirmed commit
 constexpr Instant kAppPresent{INT64_MAX};
 constexpr Nanos kManualHostStays = 10s;
+constexpr Nanos kMovedVoterPatience = 500ms;  // its machine may be off, and orders wait meanwhile
 constexpr int kVotesQueuedMax = 256;
 
 }  // namespace
@@ -456,14 +457,15 @@ Status Elections::move(const std::string& name, const std::string& endpoint) {
 // A voter renews the lease only at the address that the host knows, so the moved ones are asked.
 bool Elections::will_elect_at(const VoterList& next) {
     if (will_elect(next.config, next.config)) return true;
-    if (!status_polls_.allows(boot_now())) return false;
     std::vector<NodeKey> present = host_->present_voters(Instant());
-    for (const Member& voter : next.addresses) {
-        const bool may_answer =
-            voter != *voters_.find(voter.key) && std::ranges::count(present, voter.key) == 0;
-        if (may_answer &&
-            poll_status(site_.layout, site_.settings, {voter}, kPollPatience)[0].votes)
-            present.push_back(voter.key);
+    std::vector<Member> moved = next.addresses;
+    std::erase_if(moved, [&](const Member& voter) {
+        return voter == *voters_.find(voter.key) || std::ranges::count(present, voter.key) != 0;
+    });
+    if (!status_polls_.allows(boot_now())) return false;
+    const auto said = poll_status(site_.layout, site_.settings, moved, kMovedVoterPatience);
+    for (size_t i = 0; i < moved.size(); ++i) {
+        if (said[i].votes) present.push_back(moved[i].key);
     }
     return failover::can_elect(next.config, present, host_->view().suspect_voters);
 }
