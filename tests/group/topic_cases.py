@@ -74,7 +74,7 @@ def the_problem_of_an_unwritten_epoch_ends_with_its_write(lab):
 
 @case
 def the_problem_of_a_sync_ends_if_no_sync_is_needed_any_more(lab):
-    two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 open:*/b/*/led', 'fails'), beside(lab.tanist, 'resync', A, 'b')
+    two_nodes(lab, CALL_FAILS='fails'), os.symlink('0 stat:*/b/*/led', 'fails'), beside(lab.tanist, 'resync', A, 'b')
     eventually(lambda: 'no sync can begin' in lab.problems(B)), lab.kill('a'), start(lab, 'a')
     insert(lab.waiting(A), 2), eventually(lambda: not lab.problems(B))
 
