@@ -55,6 +55,17 @@ size_t patch_bytes_max(int64_t id, size_t page_bytes) {
     return std::min<size_t>(page_bytes, 4096) * (16 + id % 32) / 128;
 }
 
+// An earlier version would refuse new columns. It reads this list as its first number.
+std::string times_of(const PackedFile& file) {
+    if (file.changed_ns == 0) return "";
+    return std::to_string(file.modified_ns) + " " + std::to_string(file.changed_ns);
+}
+
+std::variant<int64_t, ByteView> modified_column(const PackedFile& file, const std::string& times) {
+    if (times.empty()) return file.modified_ns;
+    return view_of(times);
+}
+
 }  // namespace
 
 Bytes make_patch(const PackedFile& file, ByteView base, ByteView image) {
@@ -451,23 +462,18 @@ Status Pack::publish(const std::string& name, PackedFile& file, const PageList& 
     for (size_t i = 0; is_listed && i < changed.size(); ++i) ByteWriter(list).u32(changed[i]);
     file.change = TANIST_TRY(add_change({0, name, ""}, is_listed ? file : PackedFile{}, list));
     file.tag = static_cast<int64_t>(random_u64() | 1);
-    // An earlier version would refuse new columns. It reads this list as its first number.
-    std::variant<int64_t, ByteView> modified = file.modified_ns;
-    std::string numbers;
-    if (file.changed_ns != 0) {
-        numbers = std::to_string(file.modified_ns) + " " + std::to_string(file.changed_ns);
-        modified = view_of(numbers);
-    }
+    const std::string times = times_of(file);
     return sql_.run(
         "UPDATE files SET pages = ?, tag = ?, change = ?, txn = ?, merging = ?, life = ?, identity "
         "= ?, modified = ?, wal_end = ? WHERE id = ?",
         {int64_t{file.pages}, file.tag, file.change, transaction_, int64_t{file.merging}, file.life,
-         file.identity, modified, file.wal_end, file.id});
+         file.identity, modified_column(file, times), file.wal_end, file.id});
 }
 
-Status Pack::record_catch_up(const std::string& name, int64_t identity) {
-    return sql_.run("UPDATE files SET modified = 0, identity = ? WHERE name = ?",
-                    {identity, view_of(name)});
+Status Pack::set_place(const std::string& name, const PackedFile& file) {
+    const std::string times = times_of(file);
+    return sql_.run("UPDATE files SET identity = ?, modified = ?, wal_end = ? WHERE name = ?",
+                    {file.identity, modified_column(file, times), file.wal_end, view_of(name)});
 }
 
 Status Pack::rename(const PackedFile& file, const std::string& from, const std::string& to) {

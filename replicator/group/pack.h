@@ -117,8 +117,9 @@ class Pack {
     Result<bool> stage(const PackedFile& file, uint32_t pgno, ByteView image);
     // Stores `file` under the name, in place of any other, and gives it a new tag.
     Status publish(const std::string& name, PackedFile& file, const PageList& changed);
-    // The primary's file with this identity has the packed state, and needs no recorded WAL.
-    Status record_catch_up(const std::string& name, int64_t identity);
+    // Stores only the identity, the times and the end of the WAL. Requires: the primary's file has
+    // the packed state.
+    Status set_place(const std::string& name, const PackedFile& file);
     // Stores `file.identity`, too.
     Status rename(const PackedFile& file, const std::string& from, const std::string& to);
     Status remove(const std::string& name);

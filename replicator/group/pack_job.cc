@@ -232,6 +232,14 @@ void PackJob::record_place(const FilePlace& place) {
     file_.changed_ns = is_protected ? place.stamp.changed_ns : 0;
 }
 
+Status PackJob::record_other_wal(Pack& pack, const FilePlace& place) {
+    if (place.wal.max_frame == 0 || !place.stamp_counts || continues_wal(file_, place))
+        return ok_status();
+    is_awaited_ = true;  // the former primary's commits may have waited, whatever this node's rule
+    record_place(place);
+    return pack.set_place(name_, file_);
+}
+
 Status PackJob::publish(Pack& pack, const FileView& view) {
     if (file_.id == 0) file_ = TANIST_TRY(pack.add(file_.page_bytes));
     for (const auto& [pgno, image] : images_) TANIST_TRY(pack.write(file_, pgno, image));

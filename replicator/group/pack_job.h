@@ -33,6 +33,9 @@ class PackJob {
     }
     // True: the pack has the view's state. After an overdue read of the view the job may go on.
     Result<bool> step(Pack& pack, FileView& view);
+    // After a promotion, an unchanged file may need a WAL that the pack does not know. The loss of
+    // that WAL would pass for a commit. Call after the last step.
+    Status record_other_wal(Pack& pack, const FilePlace& place);
 
     const PackedFile& file() const { return file_; }
     const PageList& suspects() const { return suspects_; }

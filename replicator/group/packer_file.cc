@@ -161,6 +161,9 @@ Status Packer::advance(const std::string& name, Work& work) {
     }
     const bool done = TANIST_TRY(work.job->step(*pack_, work.view));
     if (!done) remember_loss(work, *work.job);  // a finished job has the tag of the new state
+    // A node that is about to give up its role makes no needless commit.
+    if (done && is_writable() && !draining_)
+        TANIST_TRY(work.job->record_other_wal(*pack_, work.view.place()));
     work.due = boot_now();
     return done ? finish_job(name, work) : ok_status();
 }
@@ -233,7 +236,7 @@ Result<bool> Packer::catch_up(const std::string& name) {
     TANIST_TRY(updated);
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     TANIST_TRY(write_names(layout_.doubted(), doubted));
-    TANIST_TRY(pack_->record_catch_up(name, known.place.stamp.identity()));
+    TANIST_TRY(pack_->set_place(name, {.identity = known.place.stamp.identity()}));
     NameSet rest = behind_;
     rest.erase(name);
     TANIST_TRY(write_names(layout_.behind(), rest));

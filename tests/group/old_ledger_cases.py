@@ -1,4 +1,6 @@
-"""A killed daemon may leave a ledger that is older than its files. The next one mistakes no file for another."""
+"""A ledger may be older than its files, and a pack may describe those of a former primary. No file is mistaken."""
+import shutil
+
 from groups import *
 from sync_cases import A, B
 
@@ -59,3 +61,24 @@ def a_killed_replica_knows_the_file_that_it_has_made(lab):
         insert(lab.waiting('a/new.db'), 6), eventually(lambda: lab.databases('b')['problems']), lab.kill('b')
     lab.start('b'), shows('b/new.db', 5, 6)
     assert not removed('b') and os.stat('b/new.db').st_mode & 0o777 == 0o640
+
+
+def promote_beside_a_reader(lab, sql):
+    """The reader keeps b's WAL, and dies with b's daemon. The database has no commit on b."""
+    create(A, 1), run(A, 'INSERT INTO ballast VALUES(0)'), shutil.copy(A, 'backup'), run(A, 'UPDATE ballast SET b = 1')
+    lab.cluster(ack='durable:1'), shows(B, 1), lab.program(B, sql), (reader := lab.processes[-1])
+    run(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b')
+    eventually(lambda: not lab.databases('b')['pending']), lab.kill('b'), reader.kill(), reader.wait()
+
+
+@case
+def a_wal_that_is_removed_after_a_promotion_costs_no_confirmed_commit(lab):
+    promote_beside_a_reader(lab, 'BEGIN; SELECT * FROM t'), os.remove(B + '-wal'), os.remove(B + '-shm')
+    lab.start('b'), shows(B, 1, 2), lab.streams('b')
+    assert values(A) == [1, 2]
+
+
+@case
+def a_file_that_is_replaced_beside_its_wal_after_a_promotion_is_reported(lab):
+    promote_beside_a_reader(lab, 'SELECT * FROM t'), os.rename('backup', B), lab.start('b')
+    eventually(lambda: 'beside its former -wal' in open('b.log').read())
