@@ -23,6 +23,10 @@ constexpr Nanos kManualHostStays = 10s;
 constexpr Nanos kMovedVoterPatience = 500ms;  // its machine may be off, and orders wait meanwhile
 constexpr int kVotesQueuedMax = 256;
 
+bool is_answer_of(const Member& member, const PolledStatus& said) {
+    return said.key == to_string(member.key) || said.key == to_string(member.old_key);
+}
+
 }  // namespace
 
 // -- the list of voters
@@ -439,7 +443,30 @@ void Elections::deliver(failover::event::Received vote) {
 
 // -- members
 
+// A leader's list reaches all voters, so one wrong address may cost it the lease.
+Status Elections::refuse_wrong_address(const std::string& name, const std::string& endpoint) {
+    if (manual() || !host_ || host_->view().leader != failover::LeaderPhase::open)
+        return ok_status();
+    list();
+    const Member* listed = list_.named(name);
+    if (listed == nullptr || listed->endpoint.empty() || listed->endpoint == endpoint)
+        return ok_status();
+    const Error wrong = refused(listed->name + " runs at " + listed->endpoint +
+                                ", and not at that new address; start it there first");
+    if (listed->holds(self_)) {
+        const bool is_own = endpoint == site_.host.own_endpoint() ||
+                            std::ranges::count(site_.host.endpoints(), endpoint) != 0;
+        if (is_own) return ok_status();
+    }
+    Member moved = *listed;
+    moved.endpoint = endpoint;
+    const auto said = poll_status(site_.layout, site_.settings, {*listed, moved}, kPollPatience);
+    const bool runs = listed->holds(self_) || is_answer_of(*listed, said[0]);
+    return runs && !is_answer_of(moved, said[1]) ? Status(wrong) : ok_status();
+}
+
 Status Elections::move(const std::string& name, const std::string& endpoint) {
+    TANIST_TRY(refuse_wrong_address(name, endpoint));
     const auto change = [&](MemberList& next, const NodeKey&) -> Status {
         std::vector<Member> nodes = next.nodes;  // a former primary may have no address yet
         std::erase_if(nodes, [](const Member& node) { return is_operator(node.rights); });
@@ -465,7 +492,7 @@ bool Elections::will_elect_at(const VoterList& next) {
     if (!status_polls_.allows(boot_now())) return false;
     const auto said = poll_status(site_.layout, site_.settings, moved, kMovedVoterPatience);
     for (size_t i = 0; i < moved.size(); ++i) {
-        if (said[i].votes) present.push_back(moved[i].key);
+        if (said[i].votes && is_answer_of(moved[i], said[i])) present.push_back(moved[i].key);
     }
     return failover::can_elect(next.config, present, host_->view().suspect_voters);
 }

@@ -99,6 +99,7 @@ class Elections {
     // `told`: the member list that has these voters; null: this node makes it.
     Status adopt(const failover::Config& voters, const NodeKey& founder,
                  const MemberList* received = nullptr);
+    Status refuse_wrong_address(const std::string& name, const std::string& endpoint);
     bool will_elect_at(const VoterList& next);  // with these addresses
     void follow_addresses();
     void stop_for_new_list();
@@ -120,6 +121,7 @@ class Elections {
     void enter_answers();
     Status check_answer(const Member& member) const;
     Status check_cluster(const Member& member) const;
+    Status check_former_voter(const Member& member) const;
     Status found();
     Status announce_list(Epoch epoch);
     Result<std::optional<failover::Config>> next_voters(const failover::NodeView& view,

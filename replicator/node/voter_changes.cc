@@ -23,6 +23,17 @@ bool degrades(const failover::Config& list) {
     return list.on_unavailable == failover::OnUnavailable::degrade;
 }
 
+// Whether the voters that renew the lease are enough. Operators often stop a node just when they
+// change the members, so this waits for the next renewals.
+bool still_renew(const FailoverHost& host, const auto& are_enough) {
+    // After half a lease both sets are the same.
+    for (const Instant began = boot_now(); are_enough(host.present_voters(Instant()));
+         pause_for(kVoterChangePoll)) {
+        if (are_enough(host.present_voters(began))) return true;
+    }
+    return false;
+}
+
 }  // namespace
 
 void Elections::publish_outcome(const std::string& problem, const Status& done) {
@@ -91,6 +102,21 @@ Status Elections::check_cluster(const Member& member) const {
         return ok_status();
     return Error{Errc::unreachable, member.name + " does not follow" +
                                         (report.reason.empty() ? "" : ": " + report.reason)};
+}
+
+// can_elect_next() counts on a new voter. But one that has voted before may have lost its hard
+// state or records since. The election must not need that one.
+Status Elections::check_former_voter(const Member& member) const {
+    if (answers_.at(member.endpoint).facts.version == 0) return ok_status();
+    const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
+    const auto are_all = [this](const std::vector<NodeKey>& present) {
+        return present.size() >= voters_.config.members.size();
+    };
+    if ((!said.suspect && !said.lost_hard_state) || still_renew(*host_, are_all))
+        return ok_status();
+    return refused(member.name +
+                   " has lost its ballot or records, and another voter is silent; start that one, "
+                   "or give this member a new directory");
 }
 
 // -- founding
@@ -187,7 +213,8 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::N
     }
     // Neither a silent member nor a pending key rotation may block other changes.
     for (const Member& member : missing) {
-        const Status answered = check_answer(member);
+        Status answered = check_answer(member);
+        if (answered) answered = check_former_voter(member);
         if (!answered) {
             rotated = answered.error();
             continue;
@@ -308,19 +335,12 @@ void Elections::attempt_change() {
     publish_outcome("the voters are not changed yet", changed);
 }
 
-// Each list begins with an election. If that fails, nobody takes writes. Operators often stop a
-// node just when they change the members, so this waits for the next renewals.
+// Each list begins with an election. If that fails, nobody takes writes.
 bool Elections::will_elect(const failover::Config& now, const failover::Config& next) const {
-    const auto can_elect = [&](Instant since) {
-        // A voter reports a suspicion before it renews, so the view is read second.
-        std::vector<NodeKey> present = host_->present_voters(since);
+    // A voter reports a suspicion before it renews, so the view is read second.
+    return still_renew(*host_, [&](std::vector<NodeKey> present) {
         return can_elect_next(host_->view(), now, next, std::move(present));
-    };
-    // After half a lease both sets are the same.
-    for (const Instant began = boot_now(); can_elect(Instant()); pause_for(kVoterChangePoll)) {
-        if (can_elect(began)) return true;
-    }
-    return false;
+    });
 }
 
 // An error: the next step towards `wanted` would leave the group without a primary that writes.

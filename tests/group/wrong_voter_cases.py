@@ -61,3 +61,37 @@ def a_move_of_a_dead_member_waits_until_an_election_can_follow(lab):
     notices(lab, a, 'a new address needs an election')
     assert not commit_in(lab, a, '60s')
     lab.serve('z', '--db', c + '/'), eventually(lambda: not commit_in(lab, a, '2s') and len(values(c + '/x.db')) > 1)
+
+
+@case
+def a_leader_moves_no_running_member_to_a_wrong_address(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    for node in a, b:
+        assert 'start it there first' in str(lab.tanist('members', 'move', a, lab.endpoint(node), lab.endpoint('z')).get('error'))
+    lab.stop(b), lab.must('members', 'move', a, lab.endpoint(b), lab.endpoint('z'))
+
+
+@case
+def a_stranger_at_a_new_address_is_not_taken_for_the_moved_voter(lab):
+    a, _, c = elect(lab, 'abc', 'async', max_lag_on_failover='off')
+    found_other_cluster(lab, 'dew', *AUTOMATIC), eventually(lambda: voters(lab, 'w') == 3), lab.kill(c)
+    lab.must('members', 'move', a, lab.endpoint(c), lab.endpoint('w')), notices(lab, a, 'a new address needs an election')
+    assert not commit_in(lab, a, '60s')
+
+
+def returns_without(lab, remove):
+    a, _, c, d = elect(lab, 'abcd', 'durable:1')
+    lab.must('members', 'remove', a, lab.endpoint(d)), eventually(lambda: voters(lab, a) == 3), lab.leader()
+    lab.stop(d), remove(d + '/.group-tanist'), lab.start(d), lab.kill(c), lab.add(a, d), notices(lab, a, 'has lost its ballot or records')
+    assert voters(lab, a) == 3 and not commit_in(lab, a, '60s')
+    lab.start(c), eventually(lambda: voters(lab, a) == 4), lab.leader()
+
+
+@case
+def a_former_voter_without_its_ballot_gets_no_vote_that_the_election_needs(lab):
+    returns_without(lab, lambda state: os.remove(state + '/ballot'))
+
+
+@case
+def a_former_voter_without_its_log_gets_no_vote_that_the_election_needs(lab):
+    returns_without(lab, lambda state: shutil.rmtree(state + '/log'))
