@@ -353,6 +353,12 @@ Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) 
     return std::optional(std::move(pages));
 }
 
+Result<bool> FileView::needs_wal_beyond_page_1() {
+    TANIST_TRY(index_after(place_.backfilled));
+    return std::ranges::any_of(
+        frames_, [&](const auto& one) { return one.first != 1 && one.second > place_.backfilled; });
+}
+
 Status FileView::read_after(uint32_t frame, uint32_t pgno, MutableBytes image) {
     if (!frames_.contains(pgno)) TANIST_TRY(index_after(0));
     if (const auto found = frames_.find(pgno); found != frames_.end() && found->second > frame) {

@@ -83,6 +83,7 @@ class FileView {
 
     // At least the pages that were written since. Nothing: any page may differ.
     Result<std::optional<PageList>> changed_since(const FilePlace& known);
+    Result<bool> needs_wal_beyond_page_1();  // the file lacks a frame of another page
     // Like SQLite, this ignores the frames that were written back.
     // Page 1 is that of a writable database in WAL mode, whatever the file says.
     Status read(uint32_t pgno, MutableBytes image);

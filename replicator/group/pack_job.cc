@@ -232,8 +232,11 @@ void PackJob::record_place(const FilePlace& place) {
     file_.changed_ns = is_protected ? place.stamp.changed_ns : 0;
 }
 
-Status PackJob::record_other_wal(Pack& pack, const FilePlace& place) {
-    if (place.wal.max_frame == 0 || !place.stamp_counts || continues_wal(file_, place))
+// Most such WALs have only the removal of the mark. That is not worth a commit to the pack.
+Status PackJob::record_other_wal(Pack& pack, FileView& view) {
+    const FilePlace& place = view.place();
+    if (!place.stamp_counts || continues_wal(file_, place) ||
+        !TANIST_TRY(view.needs_wal_beyond_page_1()))
         return ok_status();
     is_awaited_ = true;  // the former primary's commits may have waited, whatever this node's rule
     record_place(place);

@@ -35,7 +35,7 @@ class PackJob {
     Result<bool> step(Pack& pack, FileView& view);
     // After a promotion, an unchanged file may need a WAL that the pack does not know. The loss of
     // that WAL would pass for a commit. Call after the last step.
-    Status record_other_wal(Pack& pack, const FilePlace& place);
+    Status record_other_wal(Pack& pack, FileView& view);
 
     const PackedFile& file() const { return file_; }
     const PageList& suspects() const { return suspects_; }

@@ -163,7 +163,7 @@ Status Packer::advance(const std::string& name, Work& work) {
     if (!done) remember_loss(work, *work.job);  // a finished job has the tag of the new state
     // A node that is about to give up its role makes no needless commit.
     if (done && is_writable() && !draining_)
-        TANIST_TRY(work.job->record_other_wal(*pack_, work.view.place()));
+        TANIST_TRY(work.job->record_other_wal(*pack_, work.view));
     work.due = boot_now();
     return done ? finish_job(name, work) : ok_status();
 }

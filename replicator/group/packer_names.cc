@@ -411,11 +411,9 @@ Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
     std::optional<UsersOfRemovedWals> users;
     for (const auto& [name, packed] : files) {
         const std::string path = layout_.path_of(name);
-        if (!is_only_wal_removed(packed, path, users)) {
-            // A commit has slipped in. It is taken back, so no later answer may confirm it.
-            control_->installs.fetch_add(1);
-            doubted.insert(name);
-        }
+        // If a commit has slipped in, it is taken back. So no later answer may confirm it.
+        if (!is_only_wal_removed(packed, path, users)) control_->installs.fetch_add(1);
+        doubted.insert(name);  // the removal of its mark may have gone with the WAL
         KnownFile known{.tag = tag_of_earlier_boot(packed.tag), .place = {}, .life = packed.life};
         if (const Result<FileStamp> stamp = stamp_of(path)) known.place.stamp = *stamp;
         ledger_.set(name, known);

@@ -63,22 +63,29 @@ def a_killed_replica_knows_the_file_that_it_has_made(lab):
     assert not removed('b') and os.stat('b/new.db').st_mode & 0o777 == 0o640
 
 
-def promote_beside_a_reader(lab, sql):
+def promote_beside_a_reader(lab):
     """The reader keeps b's WAL, and dies with b's daemon. The database has no commit on b."""
     create(A, 1), run(A, 'INSERT INTO ballast VALUES(0)'), shutil.copy(A, 'backup'), run(A, 'UPDATE ballast SET b = 1')
-    lab.cluster(ack='durable:1'), shows(B, 1), lab.program(B, sql), (reader := lab.processes[-1])
+    lab.cluster(ack='durable:1'), shows(B, 1), lab.program(B, 'BEGIN; SELECT * FROM t'), (reader := lab.processes[-1])
     run(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b')
     eventually(lambda: not lab.databases('b')['pending']), lab.kill('b'), reader.kill(), reader.wait()
 
 
 @case
 def a_wal_that_is_removed_after_a_promotion_costs_no_confirmed_commit(lab):
-    promote_beside_a_reader(lab, 'BEGIN; SELECT * FROM t'), os.remove(B + '-wal'), os.remove(B + '-shm')
+    promote_beside_a_reader(lab), os.remove(B + '-wal'), os.remove(B + '-shm')
     lab.start('b'), shows(B, 1, 2), lab.streams('b')
-    assert values(A) == [1, 2]
+    assert values(A) == [1, 2] and lab.saved('b') == [[1]]
 
 
 @case
 def a_file_that_is_replaced_beside_its_wal_after_a_promotion_is_reported(lab):
-    promote_beside_a_reader(lab, 'SELECT * FROM t'), os.rename('backup', B), lab.start('b')
+    promote_beside_a_reader(lab), os.rename('backup', B), lab.start('b')
     eventually(lambda: 'beside its former -wal' in open('b.log').read())
+
+
+@case
+def a_promotion_beside_an_idle_connection_brings_back_no_asynchronous_commit(lab):
+    create(A, 1), lab.cluster(), shows(B, 1), lab.program(B, 'SELECT * FROM t'), (reader := lab.processes[-1])
+    lab.must('switchover', 'a', '--to', 'b'), lab.streams('b'), run(B, 'DELETE FROM t'), shows(A)
+    lab.kill('b'), reader.kill(), reader.wait(), os.remove(B + '-wal'), os.remove(B + '-shm'), lab.start('b'), shows(A, 1)
