@@ -75,7 +75,7 @@ def a_leader_moves_no_running_member_to_a_wrong_address(lab):
 def a_stranger_at_a_new_address_is_not_taken_for_the_moved_voter(lab):
     a, _, c = elect(lab, 'abc', 'async', max_lag_on_failover='off')
     found_other_cluster(lab, 'dew', *AUTOMATIC), eventually(lambda: voters(lab, 'w') == 3), lab.kill(c)
-    lab.must('members', 'move', a, lab.endpoint(c), lab.endpoint('w')), notices(lab, a, 'a new address needs an election')
+    lab.must('members', 'move', a, lab.endpoint(c), lab.endpoint('w')), notices(lab, a, 'not changed yet')
     assert not commit_in(lab, a, '60s')
 
 
