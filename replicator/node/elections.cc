@@ -82,8 +82,8 @@ const MemberList& Elections::list() {
 }
 
 // The sender may have been away when the operator made the members forget these voters. So their
-// author must lead now, or have just founded them. Or this process has followed it, and its next
-// election may need this node's vote.
+// author must lead now, or have just founded them. An author that this process has followed counts,
+// too: its next election may need this node's vote.
 bool Elections::is_in_force(const MemberList& received) {
     const Member* author = list_.node_of(received.author);
     if (author == nullptr || author->endpoint.empty()) author = received.node_of(received.author);

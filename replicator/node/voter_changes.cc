@@ -105,7 +105,7 @@ Status Elections::check_cluster(const Member& member) const {
 }
 
 // can_elect_next() counts on a new voter. But one that has voted before may have lost its hard
-// state or records since. The election must not need that one.
+// state or records since. The election must not need such a voter.
 Status Elections::check_former_voter(const Member& member) const {
     if (answers_.at(member.endpoint).facts.version == 0) return ok_status();
     const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];

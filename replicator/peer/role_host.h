@@ -26,7 +26,7 @@ constexpr const char* kPrimaryIsBehind =
 struct MemberSaid {
     std::string endpoint;
     VotersHave facts;
-    uint64_t cluster_hash = 0;  // 0: it has no cluster yet, or an earlier version
+    uint64_t cluster_hash = 0;  // 0: the member has no cluster yet, or runs an earlier version
     Instant at = boot_now();
 };
 
