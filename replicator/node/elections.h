@@ -121,7 +121,9 @@ class Elections {
     void enter_answers();
     Status check_answer(const Member& member) const;
     Status check_cluster(const Member& member) const;
-    Status check_former_voter(const Member& member) const;
+    Status check_new_voter(const Member& member, const failover::Config& next) const;
+    Result<failover::Config> with_new_voter(const failover::Config& now,
+                                            const Member& member) const;
     Status found();
     Status announce_list(Epoch epoch);
     Result<std::optional<failover::Config>> next_voters(const failover::NodeView& view,

@@ -336,6 +336,9 @@ void Node::answer_status_asks() {
         if (const std::string why = control_.problem(Topic::vote); !why.empty())
             status["unready"] = why;
     }
+    if (const Status files = check_voter_files(layout_); !files)
+        status["cannot_vote"] = files.error().message;
+    if (path_exists(layout_.forgot_voters())) status["forgot_voters"] = true;
     const StatusText text{json_line(status)};
     const Epoch epoch = std::max(Epoch(control_->epoch.load()), epoch_guard_.promised());
     for (const auto& [link, session] : std::exchange(status_asks_, {}))

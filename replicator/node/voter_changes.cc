@@ -104,19 +104,35 @@ Status Elections::check_cluster(const Member& member) const {
                                         (report.reason.empty() ? "" : ": " + report.reason)};
 }
 
-// can_elect_next() counts on a new voter. But one that has voted before may have lost its hard
-// state or records since. The election must not need such a voter.
-Status Elections::check_former_voter(const Member& member) const {
-    if (answers_.at(member.endpoint).facts.version == 0) return ok_status();
+// can_elect_next() counts on a new voter. If its vote is in doubt, the election must not need it.
+Status Elections::check_new_voter(const Member& member, const failover::Config& next) const {
     const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
-    const auto are_all = [this](const std::vector<NodeKey>& present) {
-        return present.size() >= voters_.config.members.size();
+    if (!said.reached) return Error{Errc::unreachable, member.name + " does not answer"};
+    // Such a witness takes a list only from a leader, and no leader runs during that election.
+    const bool awaits_leader = said.forgot_voters && member.witness;
+    const bool is_silent = awaits_leader || !said.cannot_vote.empty();
+    if (!is_silent && !said.suspect && !said.lost_hard_state) return ok_status();
+    const auto are_enough = [&](const std::vector<NodeKey>& present) {
+        return failover::can_elect(next, present, host_->view().suspect_voters) ||
+               (!is_silent && present.size() >= voters_.config.members.size());
     };
-    if ((!said.suspect && !said.lost_hard_state) || still_renew(*host_, are_all))
-        return ok_status();
-    return refused(member.name +
-                   " has lost its ballot or records, and another voter is silent; start that one, "
-                   "or give this member a new directory");
+    if (still_renew(*host_, are_enough)) return ok_status();
+    if (!said.cannot_vote.empty())
+        return refused(member.name + " could not store its vote: " + said.cannot_vote);
+    return refused(member.name + " has " +
+                   (awaits_leader ? "run forget-voters" : "lost its ballot or records") +
+                   ", and the election would need it; start the silent voters, or give this "
+                   "member a new directory");
+}
+
+Result<failover::Config> Elections::with_new_voter(const failover::Config& now,
+                                                   const Member& member) const {
+    TANIST_TRY(check_answer(member));
+    failover::Member voter = voter_of(member, list_);
+    voter.node = answers_.at(member.endpoint).facts.node;  // its old key, during a rotation
+    const failover::Config next = with_voter(now, {}, voter);
+    TANIST_TRY(check_new_voter(member, next));
+    return next;
 }
 
 // -- founding
@@ -213,15 +229,9 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::N
     }
     // Neither a silent member nor a pending key rotation may block other changes.
     for (const Member& member : missing) {
-        Status answered = check_answer(member);
-        if (answered) answered = check_former_voter(member);
-        if (!answered) {
-            rotated = answered.error();
-            continue;
-        }
-        failover::Member voter = voter_of(member, list_);
-        voter.node = answers_.at(member.endpoint).facts.node;  // its old key, during a rotation
-        return std::optional(with_voter(now, {}, voter));
+        const Result<failover::Config> next = with_new_voter(now, member);
+        if (next) return std::optional(*next);
+        rotated = next.error();
     }
     // Writers wait during a change, so try it only if it can succeed.
     const auto raised = with_k_again(now, site_.settings.commit.rule);

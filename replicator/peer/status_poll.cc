@@ -205,6 +205,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.lacks_store = flag(json, "lacks_store");
     into.lacks_command = flag(json, "lacks_command");
     into.lacks_max_lag = flag(json, "lacks_max_lag");
+    into.cannot_vote = text(json, "cannot_vote");
+    into.forgot_voters = flag(json, "forgot_voters");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
     for (const Json& member : at(json, "members")) {

@@ -64,6 +64,8 @@ struct PolledStatus {
     bool lacks_store = false;         // the same, apart from its archive_command
     bool lacks_command = false;       // it has no archive_command
     bool lacks_max_lag = false;       // likewise
+    std::string cannot_vote;          // why it could not store a vote just now
+    bool forgot_voters = false;       // see Layout::forgot_voters()
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;               // epoch of the newest token that the node knows

@@ -95,3 +95,30 @@ def a_former_voter_without_its_ballot_gets_no_vote_that_the_election_needs(lab):
 @case
 def a_former_voter_without_its_log_gets_no_vote_that_the_election_needs(lab):
     returns_without(lab, lambda state: shutil.rmtree(state + '/log'))
+
+
+def adds_witness_beside_dead_voter(lab, spoil, reason):
+    a, _, c = elect(lab, 'abc', 'durable:1')
+    lab.start('w'), lab.stop('w'), spoil(), lab.start('w'), lab.kill(c), lab.add(a, 'w'), notices(lab, a, reason)
+    assert voters(lab, a) == 3 and not commit_in(lab, a, '60s')
+    return a, c
+
+
+@case
+def a_witness_that_has_forgotten_its_voters_gets_no_vote_that_the_election_needs(lab):
+    a, c = adds_witness_beside_dead_voter(lab, lambda: lab.must('members', 'forget-voters', 'w'), 'has run forget-voters')
+    lab.start(c), eventually(lambda: voters(lab, a) == voters(lab, 'w') == 4), lab.leader()
+
+
+@case
+def a_node_that_cannot_store_a_promise_gets_no_vote_that_the_election_needs(lab):
+    a, _ = adds_witness_beside_dead_voter(lab, lambda: os.mkdir('w/.group-tanist/promise'), 'could not store its vote')
+    os.rmdir('w/.group-tanist/promise'), eventually(lambda: voters(lab, a) == voters(lab, 'w') == 4), lab.leader()
+
+
+@case
+def a_former_voter_without_its_ballot_gets_a_vote_if_the_others_can_elect(lab):
+    a, _, _, d = elect(lab, 'abcdw', 'durable:1').replace('w', '')
+    lab.must('members', 'remove', a, lab.endpoint(d)), eventually(lambda: voters(lab, a) == 4), lab.leader()
+    lab.stop(d), os.remove(d + '/.group-tanist/ballot'), lab.start(d), lab.kill('w'), lab.add(a, d)
+    eventually(lambda: voters(lab, a) == 5), eventually(lambda: not commit_in(lab, a, '2s'))

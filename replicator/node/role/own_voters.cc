@@ -1,6 +1,7 @@
 #include "replicator/node/role/own_voters.h"
 
 #include "failover/adapters/hard_state_store.h"
+#include "replicator/node/role/role_change.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/peer_auth.h"
 
@@ -92,6 +93,14 @@ Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch l
 Status remove_hard_state(const Layout& layout) {
     TANIST_TRY(remove_path(layout.directory + "/token"));
     return remove_path(layout.directory + "/ballot");
+}
+
+Status check_voter_files(const Layout& layout) {
+    for (const std::string& path : {layout.directory + "/ballot", layout.promise()}) {
+        const Result<File> file = File::open(path, File::Mode::write);
+        if (!file && file.error().code != Errc::not_found) return file.error();
+    }
+    return check_room_for_role(layout);
 }
 
 }  // namespace tanist

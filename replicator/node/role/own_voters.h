@@ -31,6 +31,8 @@ Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self);
 Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch log_epoch,
                               const std::function<void(failover::HardState&)>& amend);
 Status remove_hard_state(const Layout& layout);
+// Fails if this node could not store a vote just now. Changes no file.
+Status check_voter_files(const Layout& layout);
 // Converts a member list of format 1. A plain node sets a damaged list aside, if others will send
 // it theirs. A node with keys would then admit nobody, so its operator must act.
 Status prepare_member_list(const Layout& layout, const Settings& settings, Role role);
