@@ -42,6 +42,18 @@ std::string as_directory(std::string path) {
     return (path == "/" ? "" : path) + absent;
 }
 
+// True if the path reaches `root`, and then leaves the way that it names. Whoever changes that link
+// would take the databases out of the patterns.
+bool passes_link_below(const std::string& root, const std::string& given) {
+    const std::string absolute = given.starts_with('/') ? given : as_directory(".") + given;
+    const std::string path = std::filesystem::path(absolute + "/").lexically_normal();
+    for (size_t end = 0; end != std::string::npos; end = path.find('/', end + 1)) {
+        if (as_directory(path.substr(0, end + 1)) == root)
+            return as_directory(path) != root + path.substr(end + 1);
+    }
+    return false;
+}
+
 // The pattern that matches only this name.
 std::string literal(std::string name) {
     for (size_t at = 0; (at = name.find_first_of("*?[\\", at)) != std::string::npos; at += 2)
@@ -443,6 +455,11 @@ Result<std::optional<Patterns>> take_group(const std::string& path, std::vector<
     if (root.directory.empty()) root = std::ranges::min_element(sources, {}, directory_in)->second;
     std::vector<std::string> all;
     for (const auto& [table, source] : sources) {
+        if (passes_link_below(root.directory, source.given)) {
+            return invalid(path + ": " + source.given +
+                           " passes a link, which a group does not follow; mount the directory "
+                           "there instead, or name the real one");
+        }
         if (root.directory.empty() || !source.directory.starts_with(root.directory)) {
             return invalid(path +
                            ": the databases of a group lie in one directory or below it; give each "

@@ -344,3 +344,10 @@ def a_restore_of_a_missing_group_is_durable_on_each_disk(lab):
     lab.daemon('b/', *archive_and_stop(lab)).node = 'b/s'
     lab.cut_power('b/s')
     assert values('b/s/y.db') == [2]
+
+
+@case
+def a_configured_directory_may_pass_no_link_below_its_group(lab):
+    os.makedirs('a/v1'), create('a/v1/x.db', 1), os.symlink('v1', 'a/current'), lab.must('init', 'a', '--pattern', 'v1/*.db')
+    assert 'a/current passes a link' in lab.refusal(*configure('a/current'))
+    os.symlink('a', 'site'), os.symlink('a/v1', 'data'), lab.serve('a', *configure('site/v1', 'data', 'a/./v1/'))
