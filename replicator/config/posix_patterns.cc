@@ -77,6 +77,15 @@ bool fits(const std::string& pattern, const std::string& name) {
     return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
 }
 
+// True only if `wide` matches every name that `narrow` matches. A "?" or "[" in either could
+// match the text of the other's wildcard.
+bool covers(const std::string& wide, const std::string& narrow) {
+    const bool is_name = narrow.find_first_of("*?[\\") == std::string::npos;
+    const bool is_plain =
+        wide.find_first_of("?[\\") == std::string::npos && narrow.find('[') == std::string::npos;
+    return (is_name || is_plain) && fits(wide, narrow);
+}
+
 bool matches(const Patterns& patterns, const std::string& name) { return patterns.match(name); }
 
 // A daemon that has a pack writes the patterns. If they are gone, the defaults may not be the
@@ -327,8 +336,10 @@ std::vector<std::string> Patterns::unused_by(const std::vector<std::string>& nam
 
 std::string Patterns::first_missing_in(const Patterns& others) const {
     const NameSet known(others.patterns_.begin(), others.patterns_.end());
-    const auto missing = std::ranges::find_if(
-        patterns_, [&](const auto& one) { return !known.contains(one) && !others.match(one); });
+    const auto missing = std::ranges::find_if(patterns_, [&](const auto& one) {
+        const auto covers_it = [&](const auto& other) { return covers(other, one); };
+        return !known.contains(one) && std::ranges::none_of(others.patterns_, covers_it);
+    });
     return missing == patterns_.end() ? "" : *missing;
 }
 

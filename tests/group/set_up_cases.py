@@ -351,3 +351,10 @@ def a_configured_directory_may_pass_no_link_below_its_group(lab):
     os.makedirs('a/v1'), create('a/v1/x.db', 1), os.symlink('v1', 'a/current'), lab.must('init', 'a', '--pattern', 'v1/*.db')
     assert 'a/current passes a link' in lab.refusal(*configure('a/current'))
     os.symlink('a', 'site'), os.symlink('a/v1', 'data'), lab.serve('a', *configure('site/v1', 'data', 'a/./v1/'))
+
+
+@case
+def a_narrower_pattern_does_not_pass_for_the_configured_one(lab):
+    create('a/x.db', 1), lab.must('init', 'a', '--pattern', '[!_]*.db'), lab.cluster(), lab.stop('b')
+    pathlib.Path('b.toml').write_text('[[directory]]\npath = "b"\n'), lab.serve('b', '--config', 'b.toml'), lab.streams('a')
+    lab.fail_over(), eventually(lambda: 'lacks the configured pattern *.db' in lab.problems('b'))
