@@ -363,6 +363,7 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
 }
 
 Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured) {
+    if (configured) TANIST_TRY(refuse_inner_groups(layout, *configured));
     const Result<std::vector<std::string>> names =
         list_files(layout, "", configured.value_or(Patterns()));
     if (!names || names->empty()) return names ? ok_status() : names.error();

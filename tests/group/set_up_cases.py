@@ -358,3 +358,10 @@ def a_narrower_pattern_does_not_pass_for_the_configured_one(lab):
     create('a/x.db', 1), lab.must('init', 'a', '--pattern', '[!_]*.db'), lab.cluster(), lab.stop('b')
     pathlib.Path('b.toml').write_text('[[directory]]\npath = "b"\n'), lab.serve('b', '--config', 'b.toml'), lab.streams('a')
     lab.fail_over(), eventually(lambda: 'lacks the configured pattern *.db' in lab.problems('b'))
+
+
+@case
+def a_configuration_that_has_grown_beyond_its_group_names_that_group(lab):
+    os.mkdir('a/eu'), create('a/eu/x.db', 1), lab.must('init', 'a/eu'), create('a/main.db', 1)
+    for more in (), ('--replace',):
+        assert 'a/eu is another group' in lab.refusal(*configure('a', 'a/eu'), '--listen', lab.endpoint('a'), *more)
