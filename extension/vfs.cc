@@ -412,7 +412,10 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         if ((flags & SQLITE_OPEN_WAL) != 0 && name != nullptr)
             return find_database_of_wal(name, &of_wal);
         db = database_for(name, flags);
-        return SQLITE_OK;
+        // Without a directory, root cannot learn the owner. Programs expect SQLite's own answer.
+        const bool has_no_place = db != nullptr && !db->refusal.empty() &&
+                                  !path_exists(directory_of(name)) && why_literal(name).empty();
+        return has_no_place ? SQLITE_CANTOPEN : SQLITE_OK;
     });
     if (rc != SQLITE_OK) return rc;
     if (of_wal != nullptr) {

@@ -365,3 +365,8 @@ def a_configuration_that_has_grown_beyond_its_group_names_that_group(lab):
     os.mkdir('a/eu'), create('a/eu/x.db', 1), lab.must('init', 'a/eu'), create('a/main.db', 1)
     for more in (), ('--replace',):
         assert 'a/eu is another group' in lab.refusal(*configure('a', 'a/eu'), '--listen', lab.endpoint('a'), *more)
+
+
+@case
+def a_file_in_a_missing_directory_gets_the_error_of_plain_sqlite(lab):
+    assert why_not_opened(lab, 'missing/x.db') == 'unable to open database file'
