@@ -96,6 +96,8 @@ Status check_room(const GroupFile& file, const FileView& view) {
         {directory_of(file.group.path_of(file.name)), view.bytes()},
         {file.group.root(), packed},
         {file.group.directory, std::min(packed, limits::kLogBytesMax) + kSpareBytes}};
+    if (!path_exists(parts[0].first))
+        return refused(parts[0].first + " does not exist; mount or make that directory");
     std::map<uint64_t, uint64_t> needed;  // by device
     for (const auto& [directory, more] : parts)
         needed[TANIST_TRY(stat_path(directory)).device] += more;
@@ -220,6 +222,19 @@ struct MoveSide {
         }
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
+    // As await(), for a file that is gone. Until then, a failover brings the file back.
+    Status await_removal(const SqliteApi& api) {
+        const auto late = TANIST_TRY(await_packer(api, file.group, file.name));
+        if (!late.empty()) return refused(late.begin()->second);
+        const Lsn end = control.captured().position.lsn;
+        const Instant give_up = boot_now() + kWritersWaitLongest;
+        for (; boot_now() < give_up; pause_for(1ms)) {
+            TANIST_TRY(check_group());
+            if (!rule.waits() || satisfied(rule, control.acks().all(), replicas, end))
+                return ok_status();
+        }
+        return Error{Errc::busy, "the replicas may still have " + path + "; see: tanist status"};
+    }
     bool archives() const { return control.archive(ArchiveKind::store).has_value(); }
     // Waits until the archive can restore the file. One failed attempt does not end the wait.
     Status await_archive(Nanos patience, const Chore& meanwhile = ok_status) {
@@ -326,6 +341,7 @@ Result<bool> Move::finish_interrupted() {
     const NameSet lines = TANIST_TRY(read_moves(to.file.group));
     const bool has_left_copy =
         std::ranges::count(lines, arguments, arguments_in) != 0 && path_exists(to.path);
+    if (has_left_copy) TANIST_TRY(from.await_removal(api));
     TANIST_TRY(record(false));
     if (!has_left_copy) return false;
     return refused(from.path + " is no longer the file of the interrupted move, so " + to.path +
@@ -353,8 +369,8 @@ Result<bool> Move::decide_interrupted(const std::string& line) {
     if (is_moved == has_copy) return is_moved;
     if (is_moved) {
         return refused(from.path + " was moved, and then " + to.path +
-                       " was removed or replaced; the new group's replicas keep it for a while in "
-                       "removed/");
+                       " was renamed, removed or replaced; if it is gone, the new group's replicas "
+                       "keep it for a while in removed/");
     }
     return refused("the interrupted move did not happen, and " + from.path +
                    " is the database; unless a program has written its copy " + to.path +

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "replicator/base/text/printable.h"
+#include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/os/clock.h"
@@ -356,8 +357,10 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
     if (packed->pages == 1) {
         Bytes page(packed->page_bytes);
         TANIST_TRY((*pack)->read(*packed, 1, page));
-        if (page[kWriteVersionAt] == kWriteVersionMoved)
+        if (page[kWriteVersionAt] == kWriteVersionMoved) {
+            TANIST_TRY(refuse_open_move(layout, name));
             return refused("it was moved to another group; remove this empty file on the primary");
+        }
     }
     return uint64_t{packed->pages} * packed->page_bytes;
 }

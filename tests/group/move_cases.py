@@ -181,7 +181,7 @@ def a_file_takes_no_other_move_before_the_interrupted_one_is_decided(lab):
 def an_interrupted_move_takes_no_other_database_for_its_copy(lab):
     program = kill_move_at_its_last_commit(lab)
     program.kill(), program.wait(), replace('c/x.db', 7)
-    assert 'c/x.db was removed or replaced' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    assert 'c/x.db was renamed, removed or replaced' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
 
 
 @case
@@ -269,3 +269,33 @@ def a_move_needs_a_replica_that_was_added_meanwhile(lab):
         mover.send_signal(signal.SIGSTOP), lab.add('a', 'b'), eventually(lambda: lab.must('status', 'a')['replicas'])
         mover.send_signal(signal.SIGCONT)
     assert f'too few replicas follow {lab.folder}/a' in open('move.log').read() and values('a/x.db') == [1]
+
+
+def move_beside_frozen_replica(lab):
+    """The old file is emptied, and its replica does not know."""
+    two_groups(lab), lab.nodes['b'].send_signal(signal.SIGSTOP)
+    assert 'may have happened' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+@case
+def the_status_of_a_file_calls_no_open_move_done(lab):
+    move_beside_frozen_replica(lab)
+    assert 'remove this empty file' not in str(lab.tanist('status', 'a/x.db'))
+    lab.nodes['b'].send_signal(signal.SIGCONT), lab.streams('a'), lab.must('move', 'a/x.db', '--to', 'c')
+    assert 'remove this empty file' in str(lab.tanist('status', 'a/x.db'))
+
+
+@case
+def a_move_stays_open_while_a_replica_has_the_removed_old_file(lab):
+    move_beside_frozen_replica(lab), os.remove('a/x.db'), lab.tanist('move', 'a/x.db', '--to', 'c')
+    assert 'a move was interrupted' in lab.must('status', 'c')['notice']
+    lab.nodes['b'].send_signal(signal.SIGCONT), lab.streams('a')
+    assert 'no longer the file' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+@case
+def a_move_into_a_missing_directory_says_what_to_do(lab):
+    os.mkdir('a/eu'), os.mkdir('c'), create('a/eu/x.db', 1)
+    for nodes in 'ab', 'cd':
+        lab.must('init', nodes[0], '--pattern', 'eu/*.db'), lab.cluster(nodes)
+    assert 'make that directory' in str(lab.tanist('move', 'a/eu/x.db', '--to', 'c'))

@@ -23,6 +23,18 @@ inline Result<NameSet> read_moves(const Layout& group) {
                             "the new one; then remove this list");
 }
 
+// refused: a move of this file has not ended, so the replicas may still have it writable.
+inline Status refuse_open_move(const Layout& group, const std::string& name) {
+    for (const std::string& line : TANIST_TRY(read_moves(group))) {
+        if (arguments_in(line).starts_with(move_arguments(group.path_of(name), "")))
+            return refused(
+                "it may have been moved; remove neither file until this has ended: "
+                "tanist move " +
+                arguments_in(line));
+    }
+    return ok_status();
+}
+
 // "": there is none, or a move is running.
 inline std::string describe_interrupted_move(const Layout& group) {
     const Result<NameSet> lines = read_moves(group);
