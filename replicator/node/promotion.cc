@@ -333,16 +333,24 @@ void Handover::look_for_renewals(PromotionPlan& plan) {
     }
 }
 
-// A primary without an address cannot be asked, and no vote of it is missed. An early heartbeat may
-// have been on its way since before a fence or a kill.
+// A primary may live although it cannot be asked, because its address is missing or wrong. An early
+// heartbeat may have been on its way since before a fence or a kill.
 void Handover::look_for_heartbeats(PromotionPlan& plan) {
+    const MemberList& list = elections_.list();
+    const bool is_outside = is_primary_outside(list, elections_.self());
+    const auto is_primary = [&](const Member& member) { return member.holds(list.author); };
+    const bool is_silent = elections_.manual() && plan.impossible.empty() &&
+                           std::ranges::none_of(plan.answering, is_primary);
+    if (!is_outside && !is_silent) return;
     const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
     for (;; pause_for(kHeartbeatPoll)) {
         const Instant asked = boot_now();
         auto answers = poll_status(site_.layout, site_.settings, plan.answering, kPollPatience);
         weigh_unasked(plan, answers);
         read_status(status_json(site_.layout), Epoch{}, answers.emplace_back());
-        std::erase_if(answers, [](const PolledStatus& said) { return !said.heard_open; });
+        std::erase_if(answers, [&](const PolledStatus& said) {
+            return !said.heard_open || (!is_outside && said.sessions.empty());
+        });
         if (answers.empty()) return;
         if (*std::ranges::min(answers, {}, &PolledStatus::heard_open).heard_open <=
             asked - counts_from)
@@ -358,7 +366,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
     const Epoch highest = ask_members(plan);
-    if (is_primary_outside(elections_.list(), elections_.self())) look_for_heartbeats(plan);
+    look_for_heartbeats(plan);
     if (elections_.list().version == 0) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
