@@ -151,11 +151,38 @@ std::vector<Member> members_to_ask(const MemberList& list, const Json& failover)
     return members;
 }
 
-Json way_to_move(const Asked& self, const std::string& listed, const std::string& address) {
-    Json move = way("the members look for this node at " + listed, self, "members move",
-                    " " + shell_word(self.name) + " " + shell_word(address));
-    move["on"] = "every node";
+// Without voters only the primary dials, so only its list counts.
+Json way_to_move(const Asked& self, const Asked* primary, const std::string& listed,
+                 const std::string& address) {
+    const bool is_for_all = self.said.votes || primary == nullptr;
+    Json move = way("the members look for this node at " + listed, is_for_all ? self : *primary,
+                    "members move", " " + shell_word(self.name) + " " + shell_word(address));
+    if (is_for_all) move["on"] = "every node";
     return move;
+}
+
+struct AddressAdvice {
+    Json way = {};
+    bool comes_first = false;  // false: only if nothing else explains the state
+};
+
+// For a node that does not answer at its `listed` address. `answering` begins with that node.
+AddressAdvice advise_address(const Layout& layout, const Json& status, const Member& listed,
+                             const std::vector<Asked>& answering) {
+    const Asked& self = answering.front();
+    const auto open = std::ranges::find(answering, true, [](auto& one) { return one.said.open; });
+    const Asked* primary = open == answering.end() ? nullptr : &*open;
+    const std::string listens = text(status, "endpoint");
+    // A voter must advertise its address. Another node may be behind a NAT.
+    const std::string before = self.said.votes ? listed.endpoint : read_reached_at(layout);
+    if (listens != listed.endpoint && listens != before && !before.empty())
+        return {way_to_move(self, primary, listed.endpoint, listens), true};
+    const bool is_left_out = !self.said.votes && primary != nullptr && listens == listed.endpoint;
+    const bool may_elect = self.said.votes && !flag(at(at(status, "failover"), "policy"), "paused");
+    if (!is_left_out && !may_elect) return {};
+    return {way_to_move(self, primary, listens + ", where it does not answer; correct `advertise`",
+                        "ADDRESS"),
+            is_left_out};
 }
 
 Json way_of_copy(const Asked& self) {
@@ -258,22 +285,14 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         });
     std::vector<Asked> answering = {self};
     std::vector<std::string> missing;
-    Json move;
+    const Member* misplaced = nullptr;  // this node, if it does not answer at its listed address
     const Member* moved = nullptr;
     for (size_t i = 0; i < members.size(); ++i) {
         const Member& member = members[i];
         answers[i].reached &= answers[i].group == self.said.group;
         const bool reached = answers[i].reached;
         if (member.name == self.name) {
-            if (reached || listens.empty()) continue;
-            if (listens != member.endpoint && is_copy) return way_of_copy(self);
-            // A voter must advertise its address. Another node may be behind a NAT.
-            const std::string before = self.said.votes ? member.endpoint : read_reached_at(layout);
-            if (listens != member.endpoint && listens != before && !before.empty())
-                return way_to_move(self, member.endpoint, listens);
-            if (!self.said.votes || flag(at(failover, "policy"), "paused")) continue;
-            move = way_to_move(self, listens + ", where it does not answer; correct `advertise`",
-                               "ADDRESS");
+            if (!reached && !listens.empty()) misplaced = &member;
             continue;
         }
         const bool may_lead = keys.may_lead(member.key);
@@ -284,6 +303,13 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         if (!reached && is_heard(failover, member.name)) moved = &member;
     }
     if (members.empty()) missing.push_back("the primary");
+    Json move;
+    if (misplaced != nullptr) {
+        if (listens != misplaced->endpoint && is_copy) return way_of_copy(self);
+        const AddressAdvice advice = advise_address(layout, status, *misplaced, answering);
+        if (advice.comes_first) return advice.way;
+        move = advice.way;
+    }
     for (const Asked& node : answering) {
         if (Json rejoin = way_to_rejoin(layout, keys, self, node); rejoin.is_object())
             return rejoin;

@@ -15,3 +15,16 @@ def lead_at_wrong_address(lab):
 def a_primary_that_is_heard_and_cannot_be_asked_prevents_a_plain_promotion(lab):
     lead_at_wrong_address(lab)
     assert 'the primary lives' in str(lab.tanist('promote', 'c', '--yes').get('error'))
+
+
+@case
+def a_replica_at_a_wrong_advertised_address_is_told_so(lab):
+    lead_at_wrong_address(lab), lab.tanist('switchover', 'b', '--to', 'c')
+    assert way_on(lab, 'b', 'correct `advertise`')['on'] == 'c'
+
+
+@case
+def the_way_on_of_a_moved_replica_works_as_it_is_printed(lab):
+    keyed_cluster(lab), switch_over(lab, 'a', 'b'), lab.streams('b', 2), lab.stop('c')
+    lab.serve('d', '--db', 'c/', '--curve', 'true')
+    lab.must(*shlex.split(way_on(lab, 'c', 'members move')['command'])[1:]), lab.streams('b', 2)

@@ -157,10 +157,11 @@ Exit run_members_add(const Options& given) {
 
 Exit run_members_move(const Options& options) {
     const Json answer = TANIST_TRY(command_node(options, Kind::members_move, kMembersPatience));
-    return print_done(answer,
-                      "This node reaches " + options.name + " at " + options.node +
-                          " now. With automatic failover, run this on every node.",
-                      options.json);
+    return print_done(
+        answer,
+        "This node reaches " + options.name + " at " + options.node +
+            " now. The primary needs this command, and with automatic failover every node does.",
+        options.json);
 }
 
 Exit run_members_forget_voters(const Options& options) {
