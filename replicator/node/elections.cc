@@ -465,14 +465,30 @@ Status Elections::refuse_wrong_address(const std::string& name, const std::strin
     return runs && !is_answer_of(moved, said[1]) ? Status(wrong) : ok_status();
 }
 
+// True if another member is listed at the address where this one answers.
+bool Elections::has_taken_address(const std::string& name, const std::string& endpoint) {
+    list();
+    const Member* listed = list_.named(name);
+    const Member* other = list_.named(endpoint);
+    if (listed == nullptr || other == nullptr || other == listed) return false;
+    Member moved = *listed;
+    moved.endpoint = endpoint;
+    return is_answer_of(moved,
+                        poll_status(site_.layout, site_.settings, {moved}, kPollPatience)[0]);
+}
+
 Status Elections::move(const std::string& name, const std::string& endpoint) {
     TANIST_TRY(refuse_wrong_address(name, endpoint));
+    const bool swaps = has_taken_address(name, endpoint);
     const auto change = [&](MemberList& next, const NodeKey&) -> Status {
         std::vector<Member> nodes = next.nodes;  // a former primary may have no address yet
         std::erase_if(nodes, [](const Member& node) { return is_operator(node.rights); });
         Member moved = TANIST_TRY(find_member(nodes, name));
         if (moved.endpoint == endpoint) return ok_status();
         std::erase(next.nodes, moved);
+        // The other member is certainly elsewhere. If this guess is wrong, it needs its own move.
+        Member* other = next.named(endpoint);
+        if (swaps && other != nullptr && !moved.endpoint.empty()) other->endpoint = moved.endpoint;
         moved.endpoint = endpoint;
         moved.of_settings = false;
         return add_member(next, moved);

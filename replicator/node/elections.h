@@ -100,6 +100,7 @@ class Elections {
     Status adopt(const failover::Config& voters, const NodeKey& founder,
                  const MemberList* received = nullptr);
     Status refuse_wrong_address(const std::string& name, const std::string& endpoint);
+    bool has_taken_address(const std::string& name, const std::string& endpoint);
     bool will_elect_at(const VoterList& next);  // with these addresses
     void follow_addresses();
     void stop_for_new_list();

@@ -115,8 +115,12 @@ void ShipLoop::ship_to(std::vector<Member> members) {
     std::erase_if(witnesses_, [](const Member& member) { return !member.witness; });
     std::erase_if(members, [&](const Member& member) { return member.witness || !options_.ships; });
     std::erase_if(peers_, [&](std::unique_ptr<Peer>& peer) {
-        const auto same = std::ranges::find_if(
-            members, [&](const Member& m) { return m.endpoint == peer->member.endpoint; });
+        // What a peer has answered says nothing about another member at its address.
+        const Member& known = peer->member;
+        const auto same = std::ranges::find_if(members, [&](const Member& m) {
+            return m.endpoint == known.endpoint &&
+                   (m.plain || known.plain || m.holds(known.key) || known.holds(m.key));
+        });
         if (same != members.end()) {
             peer->member = *same;
             members.erase(same);

@@ -28,3 +28,20 @@ def the_way_on_of_a_moved_replica_works_as_it_is_printed(lab):
     keyed_cluster(lab), switch_over(lab, 'a', 'b'), lab.streams('b', 2), lab.stop('c')
     lab.serve('d', '--db', 'c/', '--curve', 'true')
     lab.must(*shlex.split(way_on(lab, 'c', 'members move')['command'])[1:]), lab.streams('b', 2)
+
+
+def swap_addresses(lab, one, other):
+    lab.stop(one), lab.stop(other)
+    lab.serve(one, '--db', other + '/', *lab.options), lab.serve(other, '--db', one + '/', *lab.options)
+
+
+@case
+def two_replicas_that_have_swapped_addresses_follow_after_one_move(lab):
+    keyed_cluster(lab), swap_addresses(lab, 'b', 'c'), lab.must('members', 'move', 'a', 'b', lab.endpoint('c'))
+    insert(lab.waiting('a/x.db', 'applied:2', '30s'), 1), lab.must('members', 'move', 'a', 'c', lab.endpoint('b'))
+
+
+@case
+def a_move_takes_no_address_from_a_member_that_runs_there(lab):
+    keyed_cluster(lab)
+    assert 'is there already' in str(lab.tanist('members', 'move', 'a', 'b', lab.endpoint('c')))
