@@ -12,6 +12,7 @@
 //   removal       a member list without this node           members/removal.h
 //   identity.next a new identity being announced, 0600      node/, `tanist keys rotate`
 //   log.key       key of the log's encryption at rest, 0600 members/log_key.h
+//   untold        the list before a removal that its node may not know
 //   invitation    digest of the open invitation             members/invitation.h
 //   alarm         the last security alarm; one line         config/state/alarm.h
 //   audit.log     commands, changes of role; JSON lines     config/state/audit.h
@@ -101,6 +102,7 @@ struct Layout {
     std::string node() const { return directory + "/node"; }
     std::string members() const { return directory + "/members"; }
     std::string removal() const { return directory + "/removal"; }
+    std::string untold() const { return directory + "/untold"; }
     std::string next_identity() const { return directory + "/identity.next"; }
     std::string log_key() const { return directory + "/log.key"; }
     std::string invitation() const { return directory + "/invitation"; }

@@ -311,6 +311,23 @@ Result<std::string> tell_of_removal(const Layout& layout, const Member& removed)
     return std::string();
 }
 
+// The command may end before it has told the node. So the list with that node is kept until then.
+// Returns that list if this command repeats such a removal.
+std::optional<MemberList> begin_removal(const Layout& layout, const Result<MemberList>& list,
+                                        const std::string& node) {
+    if (!list || !check_is_primary(layout)) return {};
+    if (find_member(list->nodes, node)) {
+        // A full disk must not keep a leaked key in the list.
+        static_cast<void>(replace_file(layout.untold(), encode_member_list(*list)));
+        return {};
+    }
+    const Result<Bytes> bytes = read_file(layout.untold(), kMemberListBytesMax);
+    const Result<MemberList> earlier = bytes ? decode_member_list(*bytes) : bytes.error();
+    if (!earlier || earlier->cluster != list->cluster || !find_member(earlier->nodes, node))
+        return {};
+    return *earlier;
+}
+
 }  // namespace
 
 Result<Json> change_membership(const Layout& layout, const OperatorCommand& command,
@@ -318,11 +335,13 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
     if (command.kind == OperatorCommand::Kind::members_list) return Json::object();
     Result<MemberList> before = read_member_list(layout);
     if (!before && before.error().code == Errc::io) return before.error();
-    const Status changed = change_as_primary(layout, command);
+    const bool removes = command.kind == OperatorCommand::Kind::members_remove;
+    const auto repeated = removes ? begin_removal(layout, before, command.node) : std::nullopt;
+    if (repeated) before = *repeated;
+    const Status changed = repeated ? ok_status() : change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
     // A list that is in place spreads, even if it is not durable here.
     if (!changed && changed.error().code != Errc::unknown_outcome) return changed.error();
-    const bool removes = command.kind == OperatorCommand::Kind::members_remove;
     const Result<Control> control = Control::open(layout.control(), false, false);
     // The removed member may have been the only replica with the records up to safe_lsn.
     if (removes && control) (*control)->safe_lsn = 0;
@@ -348,6 +367,8 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
         if (same && !same->empty()) lacking["same_key_as"] = *same;
     }
     TANIST_TRY(changed);
+    // A note that stays only lets a repeated command succeed.
+    if (removes && !lacking.contains("not_told")) static_cast<void>(remove_path(layout.untold()));
     return lacking;
 }
 

@@ -30,7 +30,7 @@ def a_failed_sync_does_not_delete_an_announced_key(lab):
 
 @case
 def a_removal_whose_sync_has_failed_tells_the_node(lab):
-    create(A), lab.cluster('abc'), fail_sync_of_directory(lab, 2, 'members', 'remove', 'a', 'c')
+    create(A), lab.cluster('abc'), fail_sync_of_directory(lab, 4, 'members', 'remove', 'a', 'c')
     assert os.path.exists('c/.group-tanist/removal')
 
 

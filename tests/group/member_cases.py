@@ -257,3 +257,11 @@ def the_steps_after_a_leak_of_the_primarys_identity_work_for_voters(lab):
     lab.must('members', 'forget-voters', 'a'), os.remove('a/.group-tanist/members'), os.remove('a/.group-tanist/identity')
     [shutil.rmtree(node + '/.group-tanist') for node in 'bc'], [lab.start(node) for node in 'abc'], lab.add('a', 'b'), lab.add('a', 'c')
     eventually(lambda: not why_not_opened(lab, 'a/x.db')), become_equal(*'abc')
+
+
+@case
+def a_repeated_removal_tells_the_node_that_was_away(lab):
+    keyed_cluster(lab), lab.stop('c')
+    assert lab.must('members', 'remove', 'a', 'c')['not_told']
+    lab.start('c'), lab.must('members', 'remove', 'a', 'c'), eventually(lambda: 'was removed' in lab.problems('c'))
+    assert 'no member is named' in str(lab.tanist('members', 'remove', 'a', 'c'))
