@@ -62,6 +62,9 @@ void JoinHandler::join(const Incoming& incoming, const Envelope& envelope, const
         std::optional<Invitation> open = invitation_;
         if (open && open->used_by == join.node && !peer_auth_.keyed()) open->used_by = {};
         answer = present(open, join.secret, invitation_time_ns());
+        // The primary may have another key by now, which is no theft.
+        if (answer.was_used && !why_removed(peer_auth_.layout()).empty())
+            answer = {.refusal = why_removed(peer_auth_.layout())};
     }
     const Status joined = answer.refusal.empty() ? take_first_list(incoming, join, followed)
                                                  : refused(answer.refusal);
@@ -95,10 +98,16 @@ Status JoinHandler::take_first_list(const Incoming& incoming, const Join& join,
     MemberList list = TANIST_TRY(decode_member_list(join.list));
     if (list == peer_auth_.list()) return ok_status();
     const bool member = incoming.caller.kind == Caller::Kind::member;
+    // A command that was killed has left its draft here, and the next one has the same version.
+    const MemberList& held = peer_auth_.list();
+    const bool is_draft_again = member && peer_auth_.keyed() && !held.is_later_than(list) &&
+                                !list.is_later_than(held) && held.signer == join.node &&
+                                list.signer == join.node && is_primary(incoming.caller, followed);
     const std::string why =
-        member ? why_refused(incoming.caller, list, followed)
-               : why_list_refused(peer_auth_.keyed() ? peer_auth_.list() : MemberList{}, list,
-                                  join.node);
+        is_draft_again ? why_list_untrusted(held, list, NodeKey{})
+        : member       ? why_refused(incoming.caller, list, followed)
+                 : why_list_refused(peer_auth_.keyed() ? peer_auth_.list() : MemberList{}, list,
+                                    join.node);
     if (!why.empty()) return refused(why);
     if (list.node_of(peer_auth_.identity().key()) == nullptr ||
         !list.binds(peer_auth_.identity().key())) {

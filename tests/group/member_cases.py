@@ -265,3 +265,22 @@ def a_repeated_removal_tells_the_node_that_was_away(lab):
     assert lab.must('members', 'remove', 'a', 'c')['not_told']
     lab.start('c'), lab.must('members', 'remove', 'a', 'c'), eventually(lambda: 'was removed' in lab.problems('c'))
     assert 'no member is named' in str(lab.tanist('members', 'remove', 'a', 'c'))
+
+
+def invitation_of(lab, node):
+    return next(filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes[node].stdout)))[0]
+
+
+@case
+def an_add_whose_list_was_not_stored_can_be_repeated_under_another_name(lab):
+    keyed_cluster(lab, 'ab'), lab.stop('a'), lab.start('c'), (address := invitation_of(lab, 'c')), shutil.copy('a' + OWN + 'members', 'earlier')
+    lab.must('members', 'add', 'a', address, '--name', 'x'), shutil.copy('earlier', 'a' + OWN + 'members')
+    lab.must('members', 'add', 'a', address, '--name', 'c'), lab.start('a'), lab.streams('a', 2)
+
+
+@case
+def a_removed_node_takes_the_new_key_of_its_primary_for_no_thief(lab):
+    keyed_cluster(lab, 'ab'), lab.start('c'), lab.must('members', 'add', 'a', address := invitation_of(lab, 'c'), '--name', 'c')
+    lab.streams('a', 2), lab.must('members', 'remove', 'a', 'c'), (old := key(lab, 'a')), lab.must('keys', 'rotate', 'a')
+    eventually(lambda: key(lab, 'a') != old)
+    assert 'was removed' in str(lab.tanist('members', 'add', 'a', address)) and not os.path.exists('a' + OWN + 'alarm')
