@@ -4,6 +4,7 @@
 
 #include "replicator/base/hash.h"
 #include "replicator/config/host_name.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/random.h"
 #include "replicator/primary/ship_loop.h"
@@ -43,12 +44,14 @@ void ShipLoop::complete(MemberList& list) const {
         return m.endpoint == own_endpoint_ || has(endpoints_, m.endpoint) ||
                (own_settings && m.of_settings && !has(replicas, m.endpoint));
     });
-    // The address of a wildcard is a guess, and other voters have proved the address in the list.
+    // The address of a wildcard is a guess. Other voters have proved the address in the list, and
+    // so has a former primary if this node has not moved since.
     Member& self = *list.node_of(key);
     const auto voters = config_of(list);
     const bool knows_better =
         voters && voters->members.size() < 2 && !endpoints_.empty() &&
-        (!options_.settings.advertise.empty() || !is_wildcard(endpoints_.front()));
+        (!options_.settings.advertise.empty() || !is_wildcard(endpoints_.front())) &&
+        read_reached_at(options_.layout) != own_endpoint_;
     if (self.endpoint.empty() || knows_better) self.endpoint = own_endpoint_;
     self.priority = options_.settings.failover.priority;
     self.nofailover = options_.settings.failover.nofailover;
@@ -91,6 +94,10 @@ void ShipLoop::reload_members() {
             return ok_status();
         });
         show_list_write(layout, stored);
+        // The list has this node's own address, which no primary has proved.
+        const Member& self = *list.node_of(peer_auth_->identity().key());
+        if (stored && self.endpoint == own_endpoint_ && read_reached_at(layout) != own_endpoint_)
+            static_cast<void>(remove_path(layout.reached_at()));
     }
     peer_auth_->reload();
     if (peer_auth_->list().version < list.version) members_file_.reset();  // its read failed

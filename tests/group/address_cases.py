@@ -1,14 +1,13 @@
 """A member is not at the address that the list has. Failover is manual."""
 import shlex
-import signal
 
 from groups import *
 from member_cases import keyed_cluster, switch_over, way_on
 
 
 def lead_at_wrong_address(lab):
-    keyed_cluster(lab), lab.stop('b'), lab.start('b', '--advertise', lab.endpoint('d')), switch_over(lab, 'a', 'b')
-    lab.streams('b', 2), eventually(lambda: lab.endpoint('d') in open('c/.group-tanist/members').read())
+    keyed_cluster(lab), lab.kill('a'), lab.set('a', advertise=lab.endpoint('d')), lab.start('a')
+    lab.streams('a', 2), eventually(lambda: lab.endpoint('d') in open('c/.group-tanist/members').read())
 
 
 @case
@@ -19,8 +18,8 @@ def a_primary_that_is_heard_and_cannot_be_asked_prevents_a_plain_promotion(lab):
 
 @case
 def a_replica_at_a_wrong_advertised_address_is_told_so(lab):
-    lead_at_wrong_address(lab), lab.tanist('switchover', 'b', '--to', 'c')
-    assert way_on(lab, 'b', 'correct `advertise`')['on'] == 'c'
+    lead_at_wrong_address(lab), lab.tanist('switchover', 'a', '--to', 'c')
+    assert way_on(lab, 'a', 'correct `advertise`')['on'] == 'c'
 
 
 @case
@@ -45,3 +44,9 @@ def two_replicas_that_have_swapped_addresses_follow_after_one_move(lab):
 def a_move_takes_no_address_from_a_member_that_runs_there(lab):
     keyed_cluster(lab)
     assert 'is there already' in str(lab.tanist('members', 'move', 'a', 'b', lab.endpoint('c')))
+
+
+@case
+def a_new_primary_keeps_the_address_at_which_it_was_reached(lab):
+    keyed_cluster(lab), lab.stop('b'), lab.set('b', advertise=lab.endpoint('d')), lab.start('b')
+    switch_over(lab, 'a', 'b'), lab.streams('b', 2), switch_over(lab, 'b', 'c'), lab.streams('c', 2)
