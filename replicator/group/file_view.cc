@@ -47,11 +47,6 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
 
 }  // namespace
 
-bool is_being_written(const std::string& path) {
-    const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    return file && is_open_for_writing(file->fd());
-}
-
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal) {
     for (const char* suffix : {"-wal", "-shm", "-journal"}) {
@@ -279,10 +274,14 @@ bool FileView::is_padding(uint32_t frame) const {
 
 // Whether the WAL directly follows the known one. The end of that one stays in the file until it
 // is overwritten or cut off, and names its `pages`. If that end may be gone, only iChange proves
-// that no commit is missing. A new wal-index counts from 0.
+// that no commit is missing. A new wal-index counts from 0. After a TRUNCATE checkpoint, a
+// connection that has restarted no WAL picks random salts.
 bool FileView::restarts(const FilePlace& known, PageList& pages) const {
-    if (!is_open_ || place_.wal.salt.salt1 != known.wal.salt.salt1 + 1 || known.seen.ns == 0)
-        return false;
+    const bool is_next = place_.wal.salt.salt1 == known.wal.salt.salt1 + 1;
+    const bool is_counted = known.index_id != 0 && known.index_id == place_.index_id &&
+                            place_.seen - known.seen <= kCountProvesFor;
+    const bool may_follow = is_next || (is_counted && place_.wal.salt != known.wal.salt);
+    if (!is_open_ || !may_follow || known.seen.ns == 0) return false;
     uint32_t commits = 0;
     std::vector<uint32_t> repeated;  // frames that may be padding
     WalFrameHeader last;
@@ -292,8 +291,8 @@ bool FileView::restarts(const FilePlace& known, PageList& pages) const {
             repeated.push_back(frame);
         last = header;
     };
-    bool may_be_cut = false;  // by journal_size_limit
-    for (uint32_t frame = known.wal.max_frame + 1;; ++frame) {
+    bool may_be_cut = true;  // by that checkpoint, or by journal_size_limit
+    for (uint32_t frame = known.wal.max_frame + 1; is_next; ++frame) {
         const std::optional<WalFrameHeader> header = frame_header(frame);
         may_be_cut = !header;
         if (!header || header->salt != known.wal.salt) break;
@@ -307,10 +306,8 @@ bool FileView::restarts(const FilePlace& known, PageList& pages) const {
     // The new WAL overwrites the known frame before any later one, so that frame is read last.
     const bool is_whole = !may_be_cut && has_last_frame_of(known.wal);
     if (commits != place_.wal.change - known.wal.change) return false;
-    if (is_whole) return true;
-    return known.index_id != 0 && known.index_id == place_.index_id &&
-           place_.seen - known.seen <= kCountProvesFor &&
-           std::ranges::none_of(repeated, [&](uint32_t frame) { return is_padding(frame); });
+    const auto pads = [&](uint32_t frame) { return is_padding(frame); };
+    return is_whole || (is_counted && std::ranges::none_of(repeated, pads));
 }
 
 // Whether a checkpoint explains a write to the file. A recovery claims that one has begun, so only

@@ -40,8 +40,6 @@ struct FilePlace {
     bool in_rollback_mode = false;  // false also if that is not known
 };
 
-// Whether a process has the file open for writing. Requires: this one has no connection to it.
-bool is_being_written(const std::string& path);
 // A connection that never waits. SQLite's open of a FIFO beside the database would.
 // A WAL is `known` if a program uses it, or if this node has written or compared its state.
 enum class WalOrigin { unknown, known };

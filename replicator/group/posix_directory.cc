@@ -122,6 +122,11 @@ Status remove_wal_of(const std::string& path) {
     return ok_status();
 }
 
+bool is_being_written(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && is_open_for_writing(file->fd());
+}
+
 bool is_write_protected(const std::string& path) {
     const Result<FileStat> found = stat_path(path);
     return found && (found->mode & 0222) == 0 && ::geteuid() != 0;

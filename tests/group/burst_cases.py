@@ -156,17 +156,36 @@ def a_close_after_each_commit_has_no_file_of_a_few_megabytes_read_whole(lab):
     shows('b/x.db', *range(20))
 
 
-@case
-def a_checkpoint_before_each_close_has_no_file_read_whole(lab):
+def checkpoints_spare_the_file(lab, end):
     create('a/x.db', megabytes=20), lab.cluster()
     def spares_the_file(mode):  # a busy machine may keep the packer from one try
         before = lab.bytes_read('a')
         for _ in range(3):
-            lab.connect('a/x.db').executescript(f'INSERT INTO t VALUES(1); PRAGMA wal_checkpoint({mode})').close()
+            end(lab.connect('a/x.db').executescript(f'INSERT INTO t VALUES(1); PRAGMA wal_checkpoint({mode})').connection)
         become_equal('a', 'b'), lab.streams('a')
         return lab.bytes_read('a') - before < 20e6
     for mode in 'PASSIVE', 'TRUNCATE':
         assert sum(spares_the_file(mode) for _ in range(6)) >= 3, mode
+
+
+@case
+def a_checkpoint_before_each_close_has_no_file_read_whole(lab):
+    checkpoints_spare_the_file(lab, sqlite3.Connection.close)
+
+
+@case
+def a_checkpoint_by_each_new_connection_of_a_pool_has_no_file_read_whole(lab):
+    checkpoints_spare_the_file(lab, [].append)
+
+
+@case
+def a_commit_between_two_truncations_arrives(lab):
+    create('a/x.db', 0), run('a/x.db', 'CREATE TABLE old AS SELECT 1 AS v; INSERT INTO ballast VALUES(randomblob(500000))')
+    lab.cluster(), insert(first := lab.waiting('a/x.db'), 1), insert(first, 2)
+    with lab.hanging_thread('a', 'pack'):
+        run('a/x.db', 'PRAGMA wal_checkpoint(TRUNCATE); UPDATE old SET v = 2; PRAGMA wal_checkpoint(TRUNCATE)')
+        run('a/x.db', 'INSERT INTO t VALUES(3)')
+    become_equal('a', 'b')
 
 
 def asks_packer(lab, action):
