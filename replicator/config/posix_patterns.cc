@@ -77,13 +77,13 @@ bool fits(const std::string& pattern, const std::string& name) {
     return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
 }
 
-// True only if `wide` matches every name that `narrow` matches. A "?" or "[" in either could
-// match the text of the other's wildcard.
-bool covers(const std::string& wide, const std::string& narrow) {
-    const bool is_name = narrow.find_first_of("*?[\\") == std::string::npos;
-    const bool is_plain =
-        wide.find_first_of("?[\\") == std::string::npos && narrow.find('[') == std::string::npos;
-    return (is_name || is_plain) && fits(wide, narrow);
+// True only if `wide` matches every name that `narrow` matches. Only a "*" of `wide` may match the
+// text of a wildcard.
+bool covers(const std::string& wide, std::string narrow) {
+    if (narrow.find_first_of("*?[\\") == std::string::npos) return fits(wide, narrow);
+    const size_t open = narrow.find('['), close = narrow.rfind(']');
+    if (open < close && close != std::string::npos) narrow.replace(open, close + 1 - open, "*");
+    return wide.find_first_of("?[\\") == std::string::npos && fits(wide, narrow);
 }
 
 bool matches(const Patterns& patterns, const std::string& name) { return patterns.match(name); }

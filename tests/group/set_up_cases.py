@@ -353,11 +353,22 @@ def a_configured_directory_may_pass_no_link_below_its_group(lab):
     os.symlink('a', 'site'), os.symlink('a/v1', 'data'), lab.serve('a', *configure('site/v1', 'data', 'a/./v1/'))
 
 
+def problems_after_promotion(lab, pattern, configured):
+    create('a/x.db', 1), lab.must('init', 'a', '--pattern', pattern), lab.cluster(), lab.stop('b')
+    pathlib.Path('b.toml').write_text(f'[[directory]]\npath = "b"\npattern = "{configured}"\n')
+    lab.serve('b', '--config', 'b.toml'), lab.streams('a'), lab.fail_over(), lab.start('a'), lab.streams('b')
+    return lambda: lab.problems('b')
+
+
 @case
 def a_narrower_pattern_does_not_pass_for_the_configured_one(lab):
-    create('a/x.db', 1), lab.must('init', 'a', '--pattern', '[!_]*.db'), lab.cluster(), lab.stop('b')
-    pathlib.Path('b.toml').write_text('[[directory]]\npath = "b"\n'), lab.serve('b', '--config', 'b.toml'), lab.streams('a')
-    lab.fail_over(), eventually(lambda: 'lacks the configured pattern *.db' in lab.problems('b'))
+    problems = problems_after_promotion(lab, '[!_]*.db', '*.db')
+    eventually(lambda: 'lacks the configured pattern *.db' in problems())
+
+
+@case
+def a_wider_pattern_passes_for_the_configured_one(lab):
+    assert not problems_after_promotion(lab, '*.db', '[a-z]*.db')()
 
 
 @case
