@@ -323,7 +323,10 @@ std::optional<MemberList> begin_removal(const Layout& layout, const Result<Membe
     }
     const Result<Bytes> bytes = read_file(layout.untold(), kMemberListBytesMax);
     const Result<MemberList> earlier = bytes ? decode_member_list(*bytes) : bytes.error();
-    if (!earlier || earlier->cluster != list->cluster || !find_member(earlier->nodes, node))
+    if (!earlier || earlier->cluster != list->cluster) return {};
+    // A member that has another address by now was not removed.
+    const Result<Member> former = find_member(earlier->nodes, node);
+    if (!former || find_member(list->nodes, former->name) || list->node_of(former->key) != nullptr)
         return {};
     return *earlier;
 }
