@@ -114,6 +114,7 @@ class ShipLoop {
     bool receipts_are_wanted() const;
     bool commits_wait() const;
     void reload_members();
+    bool is_proved(const MemberList& list, const std::string& listed) const;
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
     Result<bool> was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;

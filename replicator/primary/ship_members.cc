@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "replicator/base/hash.h"
+#include "replicator/base/text/host_port.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/setup.h"
@@ -23,6 +24,21 @@ PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key) {
             .process = static_cast<uint32_t>(instance << kProcessBits | random)};
 }
 
+// True if this node's `listed` address is more likely to work than its own endpoint.
+bool ShipLoop::is_proved(const MemberList& list, const std::string& listed) const {
+    if (listed.empty()) return false;
+    // Other voters have reached that address. The address of a wildcard is a guess.
+    const auto voters = config_of(list);
+    if (!voters || voters->members.size() >= 2 || endpoints_.empty()) return true;
+    if (options_.settings.advertise.empty() && is_wildcard(endpoints_.front())) return true;
+    const auto serves = [&](const std::string& own) {
+        return own == listed || (is_wildcard(own) && HostPort(own).port == HostPort(listed).port);
+    };
+    // A former primary has reached it, and nothing has changed since.
+    return std::ranges::any_of(endpoints_, serves) &&
+           read_reached_at(options_.layout) == own_endpoint_;
+}
+
 // Adds the facts that only the running primary knows: its address, the replicas of its settings,
 // and the keys that plain members answered with.
 void ShipLoop::complete(MemberList& list) const {
@@ -41,18 +57,13 @@ void ShipLoop::complete(MemberList& list) const {
                               (options_.is_service || !replicas.empty());
     std::erase_if(list.nodes, [&](const Member& m) {
         if (!m.plain || m.holds(key) || m.endpoint.empty()) return false;
-        return m.endpoint == own_endpoint_ || has(endpoints_, m.endpoint) ||
+        const bool may_be_self = m.key.is_zero() || m.of_settings;
+        return (may_be_self && m.endpoint == own_endpoint_) || has(endpoints_, m.endpoint) ||
                (own_settings && m.of_settings && !has(replicas, m.endpoint));
     });
-    // The address of a wildcard is a guess. Other voters have proved the address in the list, and
-    // so has a former primary if this node has not moved since.
     Member& self = *list.node_of(key);
-    const auto voters = config_of(list);
-    const bool knows_better =
-        voters && voters->members.size() < 2 && !endpoints_.empty() &&
-        (!options_.settings.advertise.empty() || !is_wildcard(endpoints_.front())) &&
-        read_reached_at(options_.layout) != own_endpoint_;
-    if (self.endpoint.empty() || knows_better) self.endpoint = own_endpoint_;
+    if (list.named(own_endpoint_) == nullptr && !is_proved(list, self.endpoint))
+        self.endpoint = own_endpoint_;
     self.priority = options_.settings.failover.priority;
     self.nofailover = options_.settings.failover.nofailover;
     for (const auto& peer : peers_) {
@@ -85,6 +96,13 @@ void ShipLoop::reload_members() {
     if (!held) return;
     MemberList list = *held;
     complete(list);
+    const Member* owner = list.named(own_endpoint_);
+    if (owner != nullptr && !owner->holds(peer_auth_->identity().key())) {
+        control_.set_notice(Topic::event,
+                            own_endpoint_ + " is the address of the member " + owner->name +
+                                ", so this node does not announce it; correct `advertise` or "
+                                "`listen`, or run: tanist members move");
+    }
     const bool current = list == *held && list.epoch >= options_.self.epoch;
     if (current && bytes) members_file_ = *bytes;
     if (current) control_.set_problem(Topic::member_list, "");  // a command may have written it

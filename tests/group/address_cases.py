@@ -50,3 +50,17 @@ def a_move_takes_no_address_from_a_member_that_runs_there(lab):
 def a_new_primary_keeps_the_address_at_which_it_was_reached(lab):
     keyed_cluster(lab), lab.stop('b'), lab.set('b', advertise=lab.endpoint('d')), lab.start('b')
     switch_over(lab, 'a', 'b'), lab.streams('b', 2), switch_over(lab, 'b', 'c'), lab.streams('c', 2)
+
+
+@case
+def a_new_primary_drops_an_address_at_which_it_no_longer_listens(lab):
+    create('a/x.db'), lab.must('init', 'a'), lab.start('b', '--listen', lab.endpoint('z'))
+    lab.must('members', 'add', 'a', lab.endpoint('z'), '--name', 'b'), lab.start('a'), switch_over(lab, 'a', 'z')
+    lab.kill('b'), lab.start('b'), eventually(lambda: 'z.sock' not in open('b/.group-tanist/members').read())
+
+
+@case
+def a_primary_that_advertises_the_address_of_a_replica_says_so(lab):
+    create('a/x.db'), lab.cluster(), lab.kill('a'), lab.set('a', advertise=lab.endpoint('b')), lab.start('a')
+    eventually(lambda: 'is the address of the member b' in lab.must('status', 'a')['notice'])
+    insert(lab.waiting('a/x.db', 'applied:1'), 1)
