@@ -20,6 +20,7 @@ struct PromotionPlan {
     std::vector<std::string> unsafe;  // reasons against it that only an operator can override
     bool behind = false;              // an answering node has more; `unsafe` begins with that
     bool can_open = false;            // the answering members can elect it and confirm its barrier
+    bool has_asked_primary = false;   // the last primary has answered under its own key
     std::vector<Member> answering;
     std::vector<Member> promising;  // those whose promise to another node has not run out
     bool promises_itself = false;   // the same for this node
@@ -268,6 +269,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
                                   " runs, and cannot read its state; see its status");
         if (!answer.reached) continue;
         warn_of_incomplete_fence(plan, answer);
+        plan.has_asked_primary |= answer.key == to_string(elections_.list().author);
         if (follows_another(answer)) plan.promising.push_back(members[i]);
         // Such a voter grants no vote, and nobody could be promoted instead.
         if (!config.manual() && answer.log_end > end && !answer.leads &&
@@ -338,9 +340,8 @@ void Handover::look_for_renewals(PromotionPlan& plan) {
 void Handover::look_for_heartbeats(PromotionPlan& plan) {
     const MemberList& list = elections_.list();
     const bool is_outside = is_primary_outside(list, elections_.self());
-    const auto is_primary = [&](const Member& member) { return member.holds(list.author); };
-    const bool is_silent = elections_.manual() && plan.impossible.empty() &&
-                           std::ranges::none_of(plan.answering, is_primary);
+    const bool is_silent =
+        elections_.manual() && plan.impossible.empty() && !plan.has_asked_primary;
     if (!is_outside && !is_silent) return;
     const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
     for (;; pause_for(kHeartbeatPoll)) {

@@ -64,3 +64,11 @@ def a_primary_that_advertises_the_address_of_a_replica_says_so(lab):
     create('a/x.db'), lab.cluster(), lab.kill('a'), lab.set('a', advertise=lab.endpoint('b')), lab.start('a')
     eventually(lambda: 'is the address of the member b' in lab.must('status', 'a')['notice'])
     insert(lab.waiting('a/x.db', 'applied:1'), 1)
+
+
+@case
+def a_replica_at_the_address_of_the_primary_does_not_answer_for_it(lab):
+    create('a/x.db'), lab.cluster('abc'), lab.kill('a', 'c'), lab.start('c', '--listen', lab.endpoint('z'))
+    lab.set('a', advertise=lab.endpoint('z')), lab.start('a'), lab.streams('a', 2)
+    eventually(lambda: 'z.sock' in open('c/.group-tanist/members').read())
+    assert 'the primary lives' in str(lab.tanist('promote', 'c', '--yes').get('error'))
