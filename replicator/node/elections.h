@@ -156,6 +156,7 @@ class Elections {
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();
+    Instant founds_after_{0};
     RateLimit changes_{2s};                    // attempts to change the list
     std::optional<std::string> last_outcome_;  // why the last one failed
     uint64_t attempts_ = 0;                    // see event::AnnounceList

@@ -15,8 +15,9 @@ namespace {
 
 // A voter that has died since its answer could cost the group its majority.
 constexpr Nanos kFreshAnswer = 1500ms;
-constexpr Nanos kHoldPatience = 1s;    // the longest wait of each step of a change
-constexpr Nanos kPackedWithin = 20ms;  // a group's commit, as a rule
+constexpr Nanos kHoldPatience = 1s;     // the longest wait of each step of a change
+constexpr Nanos kPackedWithin = 20ms;   // a group's commit, as a rule
+constexpr Nanos kFoundAgainAfter = 2s;  // a status costs the members
 constexpr Nanos kVoterChangePoll = 1ms;
 
 bool degrades(const failover::Config& list) {
@@ -159,6 +160,12 @@ Status Elections::found() {
     const auto config = TANIST_TRY(found_voters(list_, role_.file().group, site_.settings));
     if (!config.votes(self_))
         return Error{Errc::busy, "the member list lacks this node's address or key"};
+    for (const PolledStatus& said :
+         poll_status(site_.layout, site_.settings, members, kPollPatience)) {
+        if (said.cannot_vote.empty()) continue;
+        founds_after_ = boot_now() + kFoundAgainAfter;
+        return refused(said.endpoint + " could not store its vote: " + said.cannot_vote);
+    }
     TANIST_TRY(adopt(config, self_));
     own_ = config.id;
     return ok_status();
@@ -176,7 +183,7 @@ void Elections::found_voters_when_due() {
         is_in_vain ? "failover is not automatic, because only a primary founds the voters; see its "
                      "status, give it that setting, or switch over to this node"
                    : "");
-    if (!wanted) return;
+    if (!wanted || boot_now() < founds_after_) return;
     seeks_voters_.store(true);
     const Status founded = found();
     const bool may_answer =

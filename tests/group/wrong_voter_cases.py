@@ -122,3 +122,11 @@ def a_former_voter_without_its_ballot_gets_a_vote_if_the_others_can_elect(lab):
     lab.must('members', 'remove', a, lab.endpoint(d)), eventually(lambda: voters(lab, a) == 4), lab.leader()
     lab.stop(d), os.remove(d + '/.group-tanist/ballot'), lab.start(d), lab.kill('w'), lab.add(a, d)
     eventually(lambda: voters(lab, a) == 5), eventually(lambda: not commit_in(lab, a, '2s'))
+
+
+@case
+def no_voters_are_founded_while_a_member_cannot_store_a_promise(lab):
+    create('a/x.db'), lab.cluster(ack='durable:1'), os.mkdir('b/.group-tanist/promise'), lab.kill('a'), lab.start('a', *AUTOMATIC)
+    eventually(lambda: 'could not store its vote' in str(lab.must('status', 'a')))
+    assert not commit_in(lab, 'a', '60s')
+    os.rmdir('b/.group-tanist/promise'), eventually(lambda: voters(lab, 'a') == 2), lab.leader()
