@@ -5,12 +5,14 @@
 // A process announces a key by listening on an abstract unix-domain socket named "tanist/KEY/PORT".
 // Other processes find the name in /proc/net/unix. The kernel tells them which user's process
 // listens there (unix(7), SO_PEERCRED). Such names belong to a network namespace, as loopback ports
-// do.
+// do. Two daemons may have one port at different addresses, so a server also announces
+// "tanist/KEY/PORT@HOST".
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "replicator/base/keys.h"
 #include "replicator/os/file.h"
@@ -24,7 +26,8 @@ std::array<uint32_t, 2> trusted_users();
 class KeyAnnouncement {
   public:
     // `port`: the port that the key's holder serves. 0: the holder only connects.
-    static Result<KeyAnnouncement> make(const CurveKey& key, uint16_t port);
+    static Result<KeyAnnouncement> make(const CurveKey& key, uint16_t port,
+                                        const std::string& host = "");
     // Readable after another process looked up the key. Such a connection needs no answer, but
     // fills the kernel's queue until clear_queue().
     int fd() const { return fd_.get(); }
@@ -42,6 +45,7 @@ struct PortHolder {
     std::optional<CurveKey> key;   // of a process of our user or root
     std::optional<uint32_t> user;  // otherwise: the user whose process announces a key for the port
 };
-PortHolder holder_of_port(uint16_t port);
+// Finds only the announcements that were made with the same `host`.
+PortHolder holder_of_port(uint16_t port, const std::string& host = "");
 
 }  // namespace tanist

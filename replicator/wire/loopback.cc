@@ -31,16 +31,22 @@ Status Loopback::begin() {
 }
 
 Status Loopback::serve(const std::string& endpoint) {
-    KeyAnnouncement announced =
-        TANIST_TRY(KeyAnnouncement::make(pair_.open, loopback_port(endpoint)));
-    announcements_.push_back(std::move(announced));
+    const uint16_t port = loopback_port(endpoint);
+    for (const std::string& host : {std::string(), HostPort(endpoint).host}) {
+        if (served_.contains({port, host})) continue;
+        KeyAnnouncement announced = TANIST_TRY(KeyAnnouncement::make(pair_.open, port, host));
+        announcements_.push_back(std::move(announced));
+        served_.emplace(port, host);
+    }
     return ok_status();
 }
 
 std::optional<CurveKey> LoopbackSearch::poll(Instant now) {
     if (now < next_poll_) return std::nullopt;
     next_poll_ = now + std::clamp<Nanos>((now - begun_) / 4, kPauseLeast, kPauseMost);
-    const PortHolder holder = holder_of_port(loopback_port(endpoint_));
+    PortHolder holder = holder_of_port(loopback_port(endpoint_), HostPort(endpoint_).host);
+    // The host may be a name, and an earlier version announces none.
+    if (!holder.key) holder = holder_of_port(loopback_port(endpoint_));
     if (!holder.key) {
         if (obstacle_.empty() && now - begun_ >= kObstacleAfter) find_obstacle(holder);
         return std::nullopt;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,7 @@ class Loopback {
     CurvePair (*fresh_)();
     CurvePair pair_;
     std::vector<KeyAnnouncement> announcements_;
+    std::set<std::pair<uint16_t, std::string>> served_;  // their ports and hosts
 };
 
 // Finds the server's key for a connection that is not established yet.

@@ -19,16 +19,22 @@ namespace {
 constexpr std::string_view kPrefix = "tanist/";
 constexpr int kLookupBacklog = 4096;  // the kernel also limits the queue
 
-std::string abstract_name(const CurveKey& key, uint16_t port) {
-    return '\0' + std::string(kPrefix) + to_string(key) + "/" + std::to_string(port);
+std::string end_of_name(uint16_t port, const std::string& host) {
+    return "/" + std::to_string(port) + (host.empty() ? "" : "@" + host);
+}
+
+std::string abstract_name(const CurveKey& key, uint16_t port, const std::string& host = "") {
+    const std::string name = '\0' + std::string(kPrefix) + to_string(key) + end_of_name(port, host);
+    return name.substr(0, sizeof(sockaddr_un::sun_path));
 }
 
 }  // namespace
 
 std::array<uint32_t, 2> trusted_users() { return {0, ::geteuid()}; }
 
-Result<KeyAnnouncement> KeyAnnouncement::make(const CurveKey& key, uint16_t port) {
-    const std::string name = abstract_name(key, port);
+Result<KeyAnnouncement> KeyAnnouncement::make(const CurveKey& key, uint16_t port,
+                                              const std::string& host) {
+    const std::string name = abstract_name(key, port, host);
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     std::copy(name.begin(), name.end(), address.sun_path);
@@ -54,10 +60,10 @@ std::optional<uint32_t> user_of_key(const CurveKey& key) {
 }
 
 // A line ends with the socket's name, if it has one. '@' is the leading zero of an abstract name.
-PortHolder holder_of_port(uint16_t port) {
+PortHolder holder_of_port(uint16_t port, const std::string& host) {
     PortHolder holder;
     const std::string prefix = " @" + std::string(kPrefix);
-    const std::string end = "/" + std::to_string(port);
+    const std::string end = end_of_name(port, host);
     std::ifstream sockets("/proc/net/unix");
     for (std::string line; std::getline(sockets, line);) {
         const size_t at = line.find(prefix);
@@ -66,7 +72,7 @@ PortHolder holder_of_port(uint16_t port) {
             std::string_view(line).substr(at + prefix.size(), 2 * sizeof(CurveKey::bytes));
         const std::optional<CurveKey> key = from_hex<CurveKey>(text);
         const std::optional<uint32_t> user =
-            key ? user_serving(abstract_name(*key, port)) : std::nullopt;
+            key ? user_serving(abstract_name(*key, port, host)) : std::nullopt;
         if (!user) continue;
         if (is_trusted_user(*user)) return {.key = key, .user = std::nullopt};
         holder.user = user;

@@ -1,5 +1,6 @@
 """A member is not at the address that the list has. Failover is manual."""
 import shlex
+import socket
 
 from groups import *
 from member_cases import keyed_cluster, switch_over, way_on
@@ -72,3 +73,20 @@ def a_replica_at_the_address_of_the_primary_does_not_answer_for_it(lab):
     lab.set('a', advertise=lab.endpoint('z')), lab.start('a'), lab.streams('a', 2)
     eventually(lambda: 'z.sock' in open('c/.group-tanist/members').read())
     assert 'the primary lives' in str(lab.tanist('promote', 'c', '--yes').get('error'))
+
+
+def share_port(lab):
+    with socket.create_server(('127.0.0.97', 0)) as probe:
+        port = probe.getsockname()[1]
+    lab.endpoint = lambda node: f'tcp://127.0.0.{ord(node)}:{port}'
+
+
+@case
+def nodes_without_keys_share_a_port_at_different_addresses(lab):
+    share_port(lab), create('a/x.db'), lab.cluster('abc'), switch_over(lab, 'a', 'b'), lab.streams('b', 2)
+
+
+@case
+def a_node_without_keys_listens_at_one_port_of_two_addresses(lab):
+    share_port(lab), create('a/x.db'), lab.must('init', 'a'), lab.start('b', '--listen', lab.endpoint('z'))
+    lab.add('a', 'z'), lab.start('a'), lab.streams('a')
