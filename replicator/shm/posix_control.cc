@@ -205,11 +205,11 @@ void Control::show_use() {
     ::fcntl(file_.fd(), F_OFD_SETLK, &lock);
 }
 
+// Several threads ask, and File::try_lock() would write a field.
 bool Control::nobody_present() {
-    auto alone = file_.try_lock(true);
-    const bool yes = alone.ok() && *alone;
-    if (yes) file_.unlock();
-    return yes;
+    const bool is_alone = ::flock(file_.fd(), LOCK_EX | LOCK_NB) == 0;
+    if (is_alone) file_.unlock();
+    return is_alone;
 }
 
 Result<bool> is_ship_lock_held(const std::string& ship_lock_path) {
