@@ -63,8 +63,11 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
         return {};
     }
 
-    // A pause stops automatic elections, not a hand-over or an operator's order.
-    if (is_unasked(terms.kind) && pause_excludes(from)) return {RefuseReason::paused};
+    // A pause stops automatic elections, not a hand-over or an operator's order. If this voter has
+    // missed the term that made its list, it has also missed the last leader, and any resume.
+    const bool has_missed_term = token_ && token_->epoch() < config_.id.epoch && from != self();
+    if (is_unasked(terms.kind) && pause_excludes(from) && !has_missed_term)
+        return {RefuseReason::paused};
 
     // G5  After a start, wait until every possible earlier promise has run out.
     if (now_ < withhold_until_) return {RefuseReason::restarted, withhold_until_ - now_};

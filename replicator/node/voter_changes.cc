@@ -339,11 +339,11 @@ void Elections::attempt_change() {
         if (!other || *other) next = std::move(other);
     }
     Status changed = ok_status();
-    if (!next) {
-        changed = std::move(next).error();
-    } else if (*next && view.policy.paused) {
+    if ((!next || *next) && view.policy.paused) {
         // The new list needs an election, and an operator wants none.
         changed = Error{Errc::busy, "elections are paused (tanist resume)"};
+    } else if (!next) {
+        changed = std::move(next).error();
     } else if (*next) {
         changed = change_voters(view, now, **next);
     } else if (voters_of(now, list_, voters_) != voters_) {

@@ -130,3 +130,13 @@ def no_voters_are_founded_while_a_member_cannot_store_a_promise(lab):
     eventually(lambda: 'could not store its vote' in str(lab.must('status', 'a')))
     assert not commit_in(lab, 'a', '60s')
     os.rmdir('b/.group-tanist/promise'), eventually(lambda: voters(lab, 'a') == 2), lab.leader()
+
+
+@case
+def a_voter_that_returns_with_an_old_pause_stops_no_writes(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.must('pause', a), eventually(lambda: all(lab.must('status', n)['failover']['policy']['paused'] for n in (b, c))), lab.kill(a, c)
+    lab.must('promote', b, '--force', '--accept-loss', '--assert-fenced', lab.endpoint(a), '--degrade', '--yes')
+    eventually(lambda: 'error' not in lab.tanist('resume', b)), lab.start(c), eventually(lambda: voters(lab, b) == 2)
+    eventually(lambda: not commit_in(lab, b, '2s') and values(c + '/x.db'))
+    assert not lab.must('status', b)['failover']['policy']['paused']
