@@ -49,6 +49,12 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
             ++staying;
     }
     if (!supports_lease || staying * 2 > config->members.size()) return ok_status();
+    if (config->members.size() == 2) {
+        return refused(
+            "without " + removed.name +
+            " the last voter has no majority, and writes would stop; add a member first, or stop "
+            "all daemons and run `tanist members forget-voters` (--force for a leaked key)");
+    }
     return Error{Errc::busy, "without " + removed.name +
                                  " too few voters answer, and writes would stop; first start the "
                                  "others or add a member; a lone node needs `tanist members "

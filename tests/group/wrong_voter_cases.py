@@ -140,3 +140,9 @@ def a_voter_that_returns_with_an_old_pause_stops_no_writes(lab):
     eventually(lambda: 'error' not in lab.tanist('resume', b)), lab.start(c), eventually(lambda: voters(lab, b) == 2)
     eventually(lambda: not commit_in(lab, b, '2s') and values(c + '/x.db'))
     assert not lab.must('status', b)['failover']['policy']['paused']
+
+
+@case
+def the_removal_of_one_of_two_voters_names_its_cause(lab):
+    a, b = elect(lab, 'ab', 'async')
+    assert 'the last voter has no majority' in str(lab.tanist('members', 'remove', a, lab.endpoint(b)))
