@@ -79,6 +79,24 @@ groups:
           summary: "Commits on {{ $labels.instance }} do not wait for replicas"
           description: "Bring the replicas back."
 
+      - alert: TanistAckEnded
+        expr: >
+          (tanist_commits_wait == 0 and tanist_takes_writes == 1)
+          and on (database) (max_over_time(tanist_commits_wait[3d]) == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Commits on {{ $labels.instance }} are asynchronous, but those of {{ $labels.database }} waited for replicas"
+          description: "Give that node the ack setting and restart it. This alert ends after three days."
+
+      - alert: TanistHookFailed
+        expr: tanist_hook_failed == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The last hook on {{ $labels.instance }} has failed"
+          description: "See the daemon's log, and do the hook's work by hand. The next hook that succeeds, or a restart, ends this alert."
+
       - alert: TanistDataAtRisk
         expr: tanist_at_risk_seconds > 30
         for: 1m

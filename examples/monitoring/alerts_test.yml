@@ -121,6 +121,22 @@ tests:
         exp_samples:
           - {labels: '{instance="b"}', value: 1}
 
+  - name: a successor without the ack, and its failed hook, are noticed
+    interval: 15s
+    input_series:
+      - {series: 'tanist_commits_wait{job="tanist", database="app", instance="a"}', values: 1x4 stale}
+      - {series: 'tanist_commits_wait{job="tanist", database="app", instance="b"}', values: _x5 0x56}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="b"}', values: 0x4 1x56}
+      - {series: 'tanist_hook_failed{job="tanist", database="app", instance="b"}', values: 0x4 1x56}
+      - {series: 'tanist_commits_wait{job="tanist", database="shop", instance="c"}', values: 0x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="shop", instance="c"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname, instance) (ALERTS{alertname=~"TanistAckEnded|TanistHookFailed", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistAckEnded", instance="b"}', value: 1}
+          - {labels: '{alertname="TanistHookFailed", instance="b"}', value: 1}
+
   - name: records that the archive has missed
     interval: 15s
     input_series:

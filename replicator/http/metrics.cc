@@ -60,6 +60,7 @@ void add_node(Exposition& out, const Json& status) {
     out.gauge("alarm", "1 while a security alarm stands", !text(status, "alarm").empty());
     out.gauge("question", "1 while diverged commits wait for an operator",
               !text(status, "question").empty());
+    out.gauge("hook_failed", "1 if the last hook has failed", flag(status, "hook_failed"));
     out.gauge("lease_seconds", "remaining time of the primary's lease", at(status, "lease"));
     const Json& log = at(status, "log");
     out.gauge("log_end_lsn", "last record of the log", at(log, "end"));
@@ -98,6 +99,8 @@ void add_primary(Exposition& out, const Json& status) {
     out.gauge("bypassed_seconds_ago",
               "time since a commit without the extension ignored ack or lease",
               at(status, "bypassed_seconds_ago"));
+    if (const std::string ack = text(at(status, "commit_rule"), "ack"); !ack.empty())
+        out.gauge("commits_wait", "1 if this node's ack waits for replicas", ack != "async");
     const Json& risk = at(status, "data_at_risk");
     out.gauge("at_risk_transactions", "commits that no replica has on its disk",
               at(risk, "transactions"));

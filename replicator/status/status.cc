@@ -458,6 +458,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     }
     add_differences(json, control, layout, role, live);
     json["notice"] = live ? control.notice() : "";
+    if (live && !control.notice(Topic::hook).empty()) json["hook_failed"] = true;
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live && control->notice_topic != Topic::restore)
         add_notice(json, describe_changed_file(layout, role));

@@ -1,8 +1,11 @@
-"""Many members or monitors ask a node for its status at once."""
+"""What monitors see of a node, also if many ask at once."""
+import socket
 import struct
+import urllib.request
 
 from groups import *
-from member_cases import keyed_cluster
+from member_cases import keyed_cluster, switch_over
+from voter_cases import elect
 
 ZMQ, XXHASH = ctypes.CDLL('libzmq.so.5'), ctypes.CDLL('libxxhash.so.0')
 ZMQ.zmq_ctx_new.restype = ZMQ.zmq_socket.restype = ctypes.c_void_p
@@ -67,3 +70,28 @@ def dry_runs_of_a_remote_operator_share_one_plan_despite_their_tickets(lab):
     eventually(lambda: 'plan' in lab.tanist(*words))
     with lab.hanging_thread('a', 'ship'):
         eventually(lambda: len({one.result()['plan']['next_epoch'] for one in [beside(lab.must, *words) for _ in range(6)]}) <= 3)
+
+
+def serves_metrics(lab, node, *options):
+    with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
+        address = '%s:%d' % probe.getsockname()
+    lab.stop(node), lab.start(node, '--http', address, *options)
+    return lambda line: eventually(lambda: line in urllib.request.urlopen(f'http://{address}/metrics').read().decode(), line)
+
+
+@case
+def a_failed_hook_is_a_metric(lab):
+    lab.cluster(), (has := serves_metrics(lab, 'b', '--on-promote', 'exit 7')), has('tanist_hook_failed 0')
+    lab.streams('a'), lab.fail_over(), has('tanist_hook_failed 1')
+
+
+@case
+def the_rule_of_a_manual_successor_is_a_metric(lab):
+    lab.cluster(ack='durable:1'), (has := serves_metrics(lab, 'b')), lab.streams('a'), lab.fail_over(), has('tanist_commits_wait 0')
+
+
+@case
+def the_rule_of_the_voters_is_a_metric(lab):
+    a, b, _ = elect(lab, 'abc', 'durable:1')
+    has = serves_metrics(lab, b)
+    switch_over(lab, a, b), has('tanist_commits_wait 1')
