@@ -185,19 +185,15 @@ Result<std::string> unpack_copy(GroupCopy copy,
                                 const std::function<Status(const std::string&)>& write_pack) {
     while (copy.out.size() > 1 && copy.out.ends_with('/')) copy.out.pop_back();
     TANIST_TRY(refuse_taken_name(copy.out));
-    const std::string prefix = real_path(copy.out) + ".unfinished-";
-    const std::string directory = prefix + std::to_string(random_u64());
-    std::optional<ActingAsOwner> owner(directory_of(directory));
-    remove_leftovers(prefix);
-    TANIST_TRY(make_directory(directory));
-    const File lock = TANIST_TRY(lock_directory(directory));
-    owner.reset();
-    const Status written = write_pack(directory + Layout::kPack);
-    owner.emplace(directory_of(directory));
-    Result<std::string> done = written ? extract_copy(copy, directory) : written.error();
-    std::error_code left;  // ignored: a leftover is named "unfinished"
-    std::filesystem::remove_all(directory, left);
-    return done;
+    std::string unchecked;
+    const auto fill = [&](const std::string& directory) -> Status {
+        TANIST_TRY(write_pack(directory + Layout::kPack));
+        const ActingAsOwner owner(directory_of(directory));
+        unchecked = TANIST_TRY(extract_copy(copy, directory));
+        return ok_status();
+    };
+    TANIST_TRY(with_unfinished_directory(copy.out, fill));
+    return unchecked;
 }
 
 Exit run_move(const Options& options) {

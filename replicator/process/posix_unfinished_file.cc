@@ -1,10 +1,14 @@
+#include <semaphore.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <climits>
 #include <filesystem>
+#include <optional>
+#include <thread>
 
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
@@ -47,10 +51,8 @@ void remove_on_signals(const std::string& path) {
     }
 }
 
-}  // namespace
-
-void end_on_signals() { remove_on_signals(""); }
-
+// Removes the files and directories of killed processes, whose paths are `prefix` and a number. A
+// running process holds a lock on its own.
 void remove_leftovers(const std::string& prefix) {
     const std::string directory = directory_of(prefix);
     const Result<std::vector<std::string>> names = list_directory(directory);
@@ -64,6 +66,72 @@ void remove_leftovers(const std::string& prefix) {
         std::error_code ignored;
         if (free && *free) std::filesystem::remove_all(path, ignored);
     }
+}
+
+// A signal handler cannot walk a tree, so it wakes a thread. The destructor waits for that thread.
+class DirectoryRemover {
+  public:
+    explicit DirectoryRemover(const std::string& directory) {
+        ::sem_init(&due_, 0, 0);
+        struct sigaction action {};
+        action.sa_handler = [](int number) { received_ = number, ::sem_post(&due_); };
+        action.sa_flags = SA_RESTART;
+        thread_ = std::thread([this, directory] { run(directory); });
+        for (size_t i = 0; i < kSignals.size(); ++i) {
+            if (before_[i].sa_handler != SIG_IGN) ::sigaction(kSignals[i], &action, nullptr);
+        }
+    }
+    ~DirectoryRemover() {
+        ::sem_post(&due_);
+        thread_.join();
+    }
+
+  private:
+    using Actions = std::array<struct sigaction, kSignals.size()>;
+
+    static Actions present_actions() {
+        Actions actions{};
+        for (size_t i = 0; i < kSignals.size(); ++i) ::sigaction(kSignals[i], nullptr, &actions[i]);
+        return actions;
+    }
+
+    // After the rename, the main thread cannot publish a directory that has lost files.
+    void run(const std::string& directory) {
+        TEMP_FAILURE_RETRY(::sem_wait(&due_));
+        const ActingAsOwner owner(directory_of(directory));
+        const std::string away = directory + "0";
+        std::error_code left;  // ignored: the next copy to this name removes a leftover
+        if (received_ == 0)
+            std::filesystem::remove_all(directory, left);
+        else if (rename_path(directory, away))
+            std::filesystem::remove_all(away, left);
+        for (size_t i = 0; i < kSignals.size(); ++i) ::sigaction(kSignals[i], &before_[i], nullptr);
+        if (received_ != 0) remove_and_end(received_);
+    }
+
+    static inline sem_t due_;
+    static inline std::atomic<int> received_{0};
+    const Actions before_ = present_actions();
+    std::thread thread_;
+};
+
+}  // namespace
+
+void end_on_signals() { remove_on_signals(""); }
+
+Status with_unfinished_directory(const std::string& out,
+                                 const std::function<Status(const std::string&)>& fill) {
+    const std::string prefix = real_path(out) + ".unfinished-";
+    const std::string directory = prefix + std::to_string(random_u64());
+    std::optional<ActingAsOwner> owner(directory_of(directory));
+    remove_leftovers(prefix);
+    File lock;
+    const DirectoryRemover remover(directory);
+    TANIST_TRY(make_directory(directory));
+    lock = TANIST_TRY(File::open_unchecked(directory, File::Mode::read));
+    static_cast<void>(lock.try_lock(true));
+    owner.reset();
+    return fill(directory);
 }
 
 Status refuse_taken_name(const std::string& out) {

@@ -6,6 +6,7 @@
 // for these signals. One object at a time.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -19,9 +20,10 @@ void end_on_signals();
 // refused: `out` exists, or a WAL or journal that SQLite would replay into it.
 Status refuse_taken_name(const std::string& out);
 
-// Removes the files and directories of killed processes, whose paths are `prefix` and a number. A
-// running process holds a lock on its own.
-void remove_leftovers(const std::string& prefix);
+// Calls `fill` with a new directory `<out>.unfinished-…`, and then removes what is left there.
+// Those signals remove it, too, and end the program. `fill` may rename the directory or its files.
+Status with_unfinished_directory(const std::string& out,
+                                 const std::function<Status(const std::string& directory)>& fill);
 
 class UnfinishedFile {
   public:

@@ -48,3 +48,12 @@ def of_two_new_keys_only_one_is_made(lab):
 def a_backup_of_a_group_removes_what_an_interrupted_one_left(lab):
     create(A), lab.cluster('a'), os.makedirs('out.unfinished-17/more'), lab.must('backup', 'a', 'out')
     assert glob.glob('out*') == ['out']
+
+
+@case
+def an_interrupted_backup_of_a_group_leaves_nothing(lab):
+    create(A, megabytes=2), lab.cluster('a'), os.symlink('unfinished-*/*x.db*', 'hang')
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        backup = lab.spawn([lab.build + '/tanist', 'backup', 'a', 'out'], 'backup.log')
+    eventually(lambda: os.path.exists('hang.seen')), backup.terminate()
+    assert backup.wait() == -signal.SIGTERM and not glob.glob('out.*')
