@@ -212,8 +212,10 @@ Exit run_move(const Options& options) {
                        " matches the patterns of no group; see: tanist init --help");
     }
     static std::atomic<bool> cancelled{false};
-    for (const int number : {SIGINT, SIGTERM, SIGHUP})
-        std::signal(number, [](int) { cancelled = true; });
+    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
+        if (std::signal(number, [](int) { cancelled = true; }) == SIG_IGN)
+            std::signal(number, SIG_IGN);  // as under nohup(1)
+    }
     const Moved moved = TANIST_TRY(move_database(linked_sqlite(), *from, *to, cancelled));
     const double seconds = std::chrono::duration<double>(moved.pause).count();
     std::string said =

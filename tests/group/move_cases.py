@@ -299,3 +299,11 @@ def a_move_into_a_missing_directory_says_what_to_do(lab):
     for nodes in 'ab', 'cd':
         lab.must('init', nodes[0], '--pattern', 'eu/*.db'), lab.cluster(nodes)
     assert 'make that directory' in str(lab.tanist('move', 'a/eu/x.db', '--to', 'c'))
+
+
+@case
+def a_move_under_nohup_outlasts_its_terminal(lab):
+    two_groups(lab), lab.nodes['d'].send_signal(signal.SIGSTOP)
+    mover = lab.spawn(['nohup', lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+    eventually(lambda: os.path.exists('c/x.db')), mover.send_signal(signal.SIGHUP), lab.nodes['d'].send_signal(signal.SIGCONT)
+    assert mover.wait(PATIENCE) == 0
