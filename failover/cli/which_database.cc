@@ -99,7 +99,8 @@ Status enter_target(Options& options, TargetRules rules) {
     return rules.file == FileOfGroup::taken ? ok_status() : refuse_part_of_group(layout);
 }
 
-Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> data_owner) {
+Result<uint32_t> owner_of_copy(std::string out, std::optional<uint32_t> data_owner) {
+    while (out.size() > 1 && out.ends_with('/')) out.pop_back();
     TANIST_TRY(refuse_taken_name(out));
     const Result<uint32_t> user = owner_of(out);
     if (!user || *user == 0 || *user == data_owner.value_or(*user)) return user;

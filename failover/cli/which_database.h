@@ -30,6 +30,6 @@ Status enter_target(Options& options, TargetRules rules);
 
 // Root writes a copy as the owner of its directory. Returns that user. refused: the copy would give
 // the data of `data_owner` to a third user. Nothing: the data has no owner here. Requires: root.
-Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> data_owner);
+Result<uint32_t> owner_of_copy(std::string out, std::optional<uint32_t> data_owner);
 
 }  // namespace tanist

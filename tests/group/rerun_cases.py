@@ -57,3 +57,8 @@ def an_interrupted_backup_of_a_group_leaves_nothing(lab):
         backup = lab.spawn([lab.build + '/tanist', 'backup', 'a', 'out'], 'backup.log')
     eventually(lambda: os.path.exists('hang.seen')), backup.terminate()
     assert backup.wait() == -signal.SIGTERM and not glob.glob('out.*')
+
+
+@case
+def the_backup_of_a_group_may_be_named_with_a_slash(lab):
+    create(A, 1), lab.cluster('a'), lab.must('backup', 'a', 'out/'), shows('out/x.db', 1)

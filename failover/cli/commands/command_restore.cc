@@ -32,8 +32,7 @@ Result<RestoreTarget> goal_of(const Options& options) {
                    "19:30+02:00\" or \"10min ago\"");
 }
 
-Status check_owners(const Location& source, std::string out) {
-    while (out.size() > 1 && out.ends_with('/')) out.pop_back();
+Status check_owners(const Location& source, const std::string& out) {
     std::optional<uint32_t> data_owner;
     if (source.bucket.empty()) {
         data_owner = TANIST_TRY(owner_of(source.path));
