@@ -27,6 +27,7 @@
 //   log-damaged/  replica: a log that was set aside         replica/replica_state.cc
 //   admin.sock    socket for commands to the node's daemon  node/admin_commands.h
 //   diverged/     commits that a failover discarded         peer/local/diverged_tail.h
+//   dropped-tail/ what an interrupted drop has left         failover/cli/diverged/
 //   asks          primary: members with diverged commits    config/state/diverged.h
 //   archived      how far archive_command has the log       primary/archive_command/
 //   archived.earlier  the same, while no command is set     primary/engine.cc
@@ -129,6 +130,7 @@ struct Layout {
     std::string replace() const { return directory + "/replace"; }
     std::string recent_pages() const { return directory + "/recent-pages"; }
     std::string diverged() const { return directory + "/diverged"; }
+    std::string dropped_tail() const { return directory + "/dropped-tail"; }
     std::string asks() const { return directory + "/asks"; }
     std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }

@@ -111,3 +111,13 @@ def the_tail_of_a_pack_is_in_the_status_until_its_drop(lab):
     assert 'diverged drop' in lab.must('status', 'a')['notice']
     lab.must('diverged', 'drop', 'a', '--yes')
     assert not lab.must('status', 'a')['notice']
+
+
+@case
+def a_killed_drop_is_finished_by_the_next_one(lab):
+    lose_two_databases(lab), lab.start('a'), lab.streams('b'), [lab.must('diverged', 'drop', f'a/{name}.db', '--yes') for name in 'xy']
+    os.symlink('dropped-tail', 'stop')
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        drop = lab.spawn([lab.build + '/tanist', 'diverged', 'drop', 'a', '--yes'], 'drop.log')
+    eventually(lambda: os.path.exists('stop.seen')), drop.kill(), drop.wait(), lab.must('diverged', 'drop', 'a', '--yes')
+    assert not glob.glob('a/.group-tanist/d*/**/log', recursive=True)

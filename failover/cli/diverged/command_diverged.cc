@@ -127,17 +127,25 @@ Result<std::vector<std::string>> select_dropped(const Options& options) {
     return paths;
 }
 
-// A tail loses its `facts` first, so that a crash leaves none that looks complete.
+Status remove_tree(const std::string& path) {
+    std::error_code error;
+    std::filesystem::remove_all(path, error);
+    return error ? Error{Errc::io, "cannot remove " + path + ": " + error.message()} : ok_status();
+}
+
+// A tail leaves its folder first. So a crash leaves no part of it there, and the next drop finds
+// the rest. A full disk may refuse the new name; the tail then loses its `facts` first.
 Status remove_saved(const Layout& layout, const std::string& path) {
     if (directory_of(path) == layout.diverged_files()) {
         for (const char* suffix : {"-shm", "-wal"}) TANIST_TRY(remove_path(path + suffix));
+    } else if (rename_path(path, layout.dropped_tail())) {
+        TANIST_TRY(sync_directory(directory_of(path)));
+        return remove_tree(layout.dropped_tail());
     } else {
         TANIST_TRY(remove_path(path + "/facts"));
         TANIST_TRY(sync_directory(path));
     }
-    std::error_code error;
-    std::filesystem::remove_all(path, error);
-    if (error) return Error{Errc::io, "cannot remove " + path + ": " + error.message()};
+    TANIST_TRY(remove_tree(path));
     return sync_directory(directory_of(path));
 }
 
@@ -200,6 +208,7 @@ Exit run_diverged_drop(const Options& options) {
         if (options.json || !operator_agrees())
             return refused("nothing was dropped: nobody said yes (--yes does not ask)");
     }
+    TANIST_TRY(remove_tree(layout.dropped_tail()));
     for (const std::string& path : paths) {
         const Status removed = remove_saved(layout, path);
         audit_outcome(layout, "diverged drop", path, removed);
