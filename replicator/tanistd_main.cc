@@ -253,20 +253,7 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     Result<Settings> kept = apply_given(read_settings_with_archive_rule(layout, role), arguments);
     Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
     if (!own || !kept) return own ? kept : own;
-    own->archive_rule = kept->archive_rule;
-    if (kept->encrypt_at_rest && !std::exchange(own->encrypt_at_rest, true))
-        note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");
-    if (own->encrypt_at_rest_key.empty()) own->encrypt_at_rest_key = kept->encrypt_at_rest_key;
-    // The shorter one would delete backups.
-    const auto longer = std::max(own->archive.keep, kept->archive.keep);
-    own->archive.keep = longer;
-    if (own->archive.location || !kept->archive.location) return own;
-    for (const char* name : kArchiveSettings)
-        TANIST_TRY(apply_setting(*own, name, setting_text(*kept, name)));
-    const std::vector<TomlEntry> in_file = TANIST_TRY(read_toml(layout.settings()));
-    if (std::ranges::count(in_file, "keep", &TomlEntry::key) != 0) own->archive.keep = longer;
-    note(NoteLevel::info, "archives as before; --archive off ends that",
-         {{"archive", setting_text(*own, "archive")}});
+    TANIST_TRY(take_archive_rule(layout, *kept, *own));
     return own;
 }
 

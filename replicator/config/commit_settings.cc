@@ -6,6 +6,7 @@
 #include "replicator/base/text/printable.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {
@@ -133,6 +134,31 @@ Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role
     Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
     TANIST_TRY(apply_archive_rule(layout, settings));
     return settings;
+}
+
+Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& own) {
+    own.archive_rule = kept.archive_rule;
+    if (kept.encrypt_at_rest && !std::exchange(own.encrypt_at_rest, true))
+        note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");
+    if (!kept.encrypt_at_rest_key.empty()) own.encrypt_at_rest_key = kept.encrypt_at_rest_key;
+    // The shorter one would delete backups.
+    const auto longer = std::max(own.archive.keep, kept.archive.keep);
+    own.archive.keep = longer;
+    if (!kept.archive.location || setting_text(own, "archive") == setting_text(kept, "archive"))
+        return ok_status();
+    own.archive.every = kept.archive.every;
+    own.archive.base_every = kept.archive.base_every;
+    const std::vector<TomlEntry> in_file = TANIST_TRY(read_toml(layout.settings()));
+    if (std::ranges::count(in_file, "keep", &TomlEntry::key) == 0)
+        own.archive.keep = kept.archive.keep;
+    if (std::exchange(own.archive.location, kept.archive.location)) {
+        note(NoteLevel::warning, describe_overridden(layout));
+    } else {
+        own.encrypt_at_rest = kept.encrypt_at_rest;
+        note(NoteLevel::info, "archives as before; --archive off ends that",
+             {{"archive", setting_text(own, "archive")}});
+    }
+    return ok_status();
 }
 
 std::string describe_overridden(const Layout& layout) {

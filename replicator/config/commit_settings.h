@@ -40,6 +40,9 @@ bool is_for_engine(std::string_view variable);
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
 // The same without `rule`, for a service, which writes that file anew.
 Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role);
+// Completes the settings of a service. `kept` are the same settings on top of `archive-rule`. That
+// file cannot end an archive of tanist.toml, or shorten a `keep` of it.
+Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& own);
 // "" unless one of the latter files goes before a setting that tanist.toml names.
 std::string describe_overridden(const Layout& layout);
 // The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". It leaves out what

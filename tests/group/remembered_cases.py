@@ -208,3 +208,18 @@ def a_failed_note_of_the_settings_is_a_notice_until_it_is_written(lab):
     eventually(lambda: 'will lack' in lab.must('status', B)['notice']), os.remove('fails')
     eventually(lambda: not lab.must('status', B)['notice']), lab.stop('b')
     assert 'TANIST_APPLY_DELAY=1h' in lab.problems(B)
+
+
+@case
+def a_service_goes_on_with_the_archive_that_has_overridden_its_file(lab):
+    archive_and_stop(lab, 'old'), start(lab, 'a', '--archive', 'new'), lab.wait_archived(A), lab.stop('a')
+    start(lab, 'a', '--archive-every', '20ms'), insert(lab.connect(A), 2), lab.stop('a')
+    lab.must('restore', 'new', 'out.db'), shows('out.db', 1, 2)
+    assert 'goes before tanist.toml' in open('a.log').read()
+
+
+@case
+def a_service_goes_on_with_the_key_that_has_overridden_its_file(lab):
+    create(A, 1), lab.must('init', A), [lab.must('log', 'make-key', name) for name in ('old.key', 'new.key')]
+    SETTINGS.write_text(f'encrypt_at_rest = true\nencrypt_at_rest_key = "{lab.folder}/old.key"\n')
+    start(lab, 'a', '--encrypt-at-rest-key', lab.folder + '/new.key'), insert(lab.connect(A), 2), lab.stop('a'), start(lab, 'a')
