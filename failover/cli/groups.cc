@@ -176,6 +176,7 @@ Exit list_saved_databases(const Options& options) {
 }
 
 Status refuse_stale_pack(const Layout& layout) {
+    const ActingAsOwner owner(layout.db);
     const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout, ""));
     if (late.empty()) return ok_status();
     return refused("the pack is behind " + say_databases(late));

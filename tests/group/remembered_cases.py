@@ -223,3 +223,23 @@ def a_service_goes_on_with_the_key_that_has_overridden_its_file(lab):
     create(A, 1), lab.must('init', A), [lab.must('log', 'make-key', name) for name in ('old.key', 'new.key')]
     SETTINGS.write_text(f'encrypt_at_rest = true\nencrypt_at_rest_key = "{lab.folder}/old.key"\n')
     start(lab, 'a', '--encrypt-at-rest-key', lab.folder + '/new.key'), insert(lab.connect(A), 2), lab.stop('a'), start(lab, 'a')
+
+
+def give_to_nobody(folder):
+    if os.getuid() != 0:
+        raise Skipped('it needs two users')
+    os.chmod('.', 0o755), subprocess.run(['chown', '-R', 'nobody:', folder], check=True)
+
+
+@case
+def root_backs_the_group_of_a_user_up_into_its_own_directory(lab):
+    create(A, 1), give_to_nobody('a'), lab.must('init', 'a')
+    lab.spawn([lab.build + '/tanistd', '--db', 'a/'], 'a.log', stdout=subprocess.PIPE).stdout.readline()
+    lab.must('backup', 'a', 'out'), shows('out/x.db', 1)
+
+
+@case
+def root_restores_with_the_key_of_a_user(lab):
+    create(A, 1), give_to_nobody('a'), lab.must('init', A)
+    lab.spawn([lab.build + '/tanistd', '--db', A, '--archive', 'a/archive', '--encrypt-at-rest', 'true'], 'a.log'), lab.wait_archived(A)
+    lab.must('restore', 'a/archive', 'out.db', '--key-file', A + '-tanist/log.key'), shows('out.db', 1)

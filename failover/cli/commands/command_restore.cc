@@ -50,6 +50,8 @@ Result<OpenArchive> open_source(const Options& options) {
     }
     ArchiveKeys keys;
     for (const std::string& path : options.key_files) {
+        std::optional<ActingAsOwner> owner;  // root trusts no key of another user
+        if (acting_user() == 0 && owner_of(path)) owner.emplace(path);
         const auto key = TANIST_TRY(load_log_key(path));
         keys.push_back(key);
     }
