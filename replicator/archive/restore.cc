@@ -279,6 +279,7 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
                                 const std::function<Status(const std::string& copy)>& accept) {
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
+    TANIST_TRY(refuse_link_to_nothing(layout));
     const Location location = settings.archive.location_for(layout.db);
     TANIST_TRY(refuse_unmounted(location));
     const auto key = TANIST_TRY(find_log_cipher(layout, settings));

@@ -137,7 +137,15 @@ Result<std::string> set_copy_aside(const Layout& layout) {
                    layout.argument());
 }
 
+Status refuse_link_to_nothing(const Layout& layout) {
+    const std::string target = link_target(layout.db);
+    if (target.empty()) return ok_status();
+    return invalid(layout.db + " is a link to " + target +
+                   ", which was missing; mount its disk, or name that file itself");
+}
+
 Status check_place(const Layout& layout) {
+    TANIST_TRY(refuse_link_to_nothing(layout));
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (unsafe.empty()) unsafe = why_commits_are_hidden(layout.db);
     if (!unsafe.empty()) return invalid(unsafe);

@@ -13,6 +13,8 @@ namespace tanist {
 // Creates the directory for Tanist's files. invalid: a network file system (NFS, SMB, 9p, FUSE...),
 // a directory that cannot be written, or why_commits_are_hidden().
 Status check_place(const Layout& layout);
+// invalid: a new file would take the place of the link, or lie apart from its directory.
+Status refuse_link_to_nothing(const Layout& layout);
 // refused: a copy, which would be a second node with the same identity.
 Status refuse_copy(const Layout& layout, const NodeFile& node);
 // Renames the directory of a copy, so that the database can be set up anew. Returns the new path.

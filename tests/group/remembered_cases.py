@@ -243,3 +243,11 @@ def root_restores_with_the_key_of_a_user(lab):
     create(A, 1), give_to_nobody('a'), lab.must('init', A)
     lab.spawn([lab.build + '/tanistd', '--db', A, '--archive', 'a/archive', '--encrypt-at-rest', 'true'], 'a.log'), lab.wait_archived(A)
     lab.must('restore', 'a/archive', 'out.db', '--key-file', A + '-tanist/log.key'), shows('out.db', 1)
+
+
+@case
+def no_database_takes_the_place_of_a_link_to_a_missing_file(lab):
+    archive_and_stop(lab), os.mkdir('b'), os.mkdir('volume'), os.symlink('../volume/x.db', B)
+    for words in ('--listen', lab.endpoint('b')), ('--archive', 'archive', '--restore-if-missing', 'true'):
+        assert 'name that file itself' in lab.refusal('--db', B, *words)
+    assert 'name that file itself' in str(lab.tanist('init', B, '--create')) and os.listdir('b') == ['x.db']
