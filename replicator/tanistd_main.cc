@@ -197,7 +197,7 @@ Status apply_config(Arguments& arguments, Settings& settings) {
             if (arguments.db.empty()) arguments.db = value;
             continue;
         }
-        Status set = apply_setting(settings, entry.key, value);
+        Status set = apply_configured(settings, entry.key, entry.value);
         if (!set) return toml_error(path, entry.line, set.error().message);
     }
     if (arguments.db.empty()) return invalid(path + " names no database");

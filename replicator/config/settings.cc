@@ -111,7 +111,8 @@ Result<std::string> parse_archive_command(const std::string& text) {
 
 Result<std::string> parse_advertise(const std::string& text) {
     if (!text.empty()) TANIST_TRY(check_any_endpoint(text));
-    if (is_wildcard(text)) return invalid(text + " is no address that others can connect to");
+    if (is_wildcard(text) || text.ends_with(":*"))
+        return invalid(text + " is no address that others can connect to");
     return text;
 }
 
@@ -439,6 +440,13 @@ Status apply_setting(Settings& settings, const std::string& name, const std::str
     Status set = row->set(settings, value);
     if (!set) return std::move(set).error().in(name);
     return ok_status();
+}
+
+Status apply_configured(Settings& settings, const std::string& name, const TomlValue& value) {
+    const Row* row = row_of(name);
+    if (row != nullptr && !row->is_list && std::holds_alternative<std::vector<std::string>>(value))
+        return invalid(name + " " + why_wrong_kind(*row, value));
+    return apply_setting(settings, name, plain_text(value));
 }
 
 std::string environment_name(const std::string& setting) {

@@ -16,6 +16,7 @@
 #include "replicator/base/result.h"
 #include "replicator/base/role.h"
 #include "replicator/config/location.h"
+#include "replicator/config/toml_text.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -107,6 +108,8 @@ struct Settings {
 Result<Settings> read_settings(const std::string& toml_path, Role role = Role::unknown);
 // Applies one setting from the environment, the command line or a URI.
 Status apply_setting(Settings& settings, const std::string& name, const std::string& value);
+// The same from `tanistd --config`. A list is refused where one value belongs.
+Status apply_configured(Settings& settings, const std::string& name, const TomlValue& value);
 Status apply_environment(Settings& settings);
 std::vector<std::string> setting_names();
 // "ack" gives "TANIST_ACK".

@@ -251,3 +251,11 @@ def no_database_takes_the_place_of_a_link_to_a_missing_file(lab):
     for words in ('--listen', lab.endpoint('b')), ('--archive', 'archive', '--restore-if-missing', 'true'):
         assert 'name that file itself' in lab.refusal('--db', B, *words)
     assert 'name that file itself' in str(lab.tanist('init', B, '--create')) and os.listdir('b') == ['x.db']
+
+
+@case
+def values_that_cannot_work_are_refused_at_the_start(lab):
+    create(A), lab.must('init', A), pathlib.Path('a.toml').write_text(f'[[database]]\npath = "{A}"\non_fence = ["touch", "x"]\n')
+    assert 'is one value, not a list' in lab.refusal('--config', 'a.toml')
+    SETTINGS.write_text('advertise = "tcp://127.0.0.1:*"\n')
+    assert 'no address that others can connect to' in lab.refusal('--db', A)
