@@ -179,13 +179,21 @@ Status set_archive(Settings& settings, const std::string& text) {
 // An election would wait until such a node has applied its log.
 Status set_apply_delay(Settings& settings, const std::string& text) {
     settings.apply_delay = TANIST_TRY(parse_at_most_month(text));
-    settings.failover.nofailover |= settings.apply_delay.count() > 0;
+    settings.failover.nofailover =
+        settings.failover.says_nofailover || settings.apply_delay.count() > 0;
     return ok_status();
 }
 
 Status set_nofailover(Settings& settings, const std::string& text) {
-    settings.failover.nofailover = TANIST_TRY(parse_flag(text));
-    settings.failover.nofailover |= settings.apply_delay.count() > 0;
+    settings.failover.says_nofailover = TANIST_TRY(parse_flag(text));
+    settings.failover.nofailover =
+        settings.failover.says_nofailover || settings.apply_delay.count() > 0;
+    return ok_status();
+}
+
+Status set_failover(Settings& settings, const std::string& text) {
+    settings.failover.automatic = TANIST_TRY(parse_either<kFailoverWords>(text));
+    settings.failover.says_manual = !settings.failover.automatic;
     return ok_status();
 }
 
@@ -310,8 +318,7 @@ const Row kRows[] = {
      "the\n"
      "# primary writes only while it holds their lease; needs a tanistd with --listen on each "
      "node).",
-     "\"manual\"",
-     store<parse_either<kFailoverWords>, &Settings::failover, &FailoverSettings::automatic>},
+     "\"manual\"", set_failover},
     {"authority", Role::unknown, false,
      "One more vote: \"s3://BUCKET/KEY\", \"kubernetes://LEASE\" or \"etcd://HOST:PORT/KEY\". Give "
      "all\n"

@@ -48,8 +48,8 @@ struct ArchiveSettings {
 // By default, an election in an asynchronous group may lose at most this many commits.
 constexpr uint64_t kLagOnFailover = 1000;
 
-// Settings for a group that loses its primary. The last four are this node's. The others are the
-// group's and take effect when its list of voters is created (election/voter_list.h).
+// Settings for a group that loses its primary. From `priority` on they are this node's. The others
+// are the group's and take effect when its list of voters is created (election/voter_list.h).
 struct FailoverSettings {
     bool automatic = false;  // true: voters and leases; false: an operator promotes
     enum class Profile : uint8_t { standard, lan, wan };
@@ -58,8 +58,10 @@ struct FailoverSettings {
     bool release_on_app_exit = false;  // on_app_exit
     // max_lag_on_failover; 0: off. Nothing: kLagOnFailover if commits are asynchronous.
     std::optional<uint64_t> lag_commits_max;
-    uint16_t priority = 100;  // of this node: the higher, the sooner it asks for votes
-    bool nofailover = false;  // this node is never elected without an operator
+    uint16_t priority = 100;       // of this node: the higher, the sooner it asks for votes
+    bool nofailover = false;       // this node is never elected without an operator
+    bool says_nofailover = false;  // false: only apply_delay makes it so
+    bool says_manual = false;      // false: `automatic` is only the default
     std::optional<bool> hand_over_on_stop;  // manual failover; unset: unless all are local
     // An address (authority/address.h), which only tanistd and tanist parse; "off"; or "": not set.
     std::string authority;

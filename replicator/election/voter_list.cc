@@ -152,6 +152,7 @@ std::string setting_not_in_force(const failover::Config& config, const Settings&
     const FailoverSettings& own = settings.failover;
     if (own.lag_commits_max && *own.lag_commits_max != config.lag_max_on_failover)
         return "max_lag_on_failover";
+    if (own.says_manual) return "failover";
     if (degrades_in_vain(config, settings.commit)) return "on_timeout";
     if (own.profile != FailoverSettings::Profile::standard &&
         timing_of(settings).lease != config.timing.lease)

@@ -4,6 +4,7 @@ import socket
 
 from groups import *
 from sync_cases import A, B, set_up, start
+from voter_cases import elect
 
 SETTINGS = pathlib.Path(A + '-tanist/tanist.toml')
 
@@ -259,3 +260,16 @@ def values_that_cannot_work_are_refused_at_the_start(lab):
     assert 'is one value, not a list' in lab.refusal('--config', 'a.toml')
     SETTINGS.write_text('advertise = "tcp://127.0.0.1:*"\n')
     assert 'no address that others can connect to' in lab.refusal('--db', A)
+
+
+@case
+def a_replica_whose_delay_is_overridden_may_lead(lab):
+    create(A), lab.cluster(), lab.stop('b'), lab.set('b', apply_delay='1h'), lab.start('b', '--apply-delay', '0s')
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
+
+
+@case
+def a_voter_that_is_set_to_manual_says_that_it_still_votes(lab):
+    b = elect(lab, 'abc', 'durable:1')[1]
+    lab.options = ('--failover', 'manual')
+    lab.stop(b), lab.start(b), eventually(lambda: 'failover is not in force' in str(lab.must('status', b)))
