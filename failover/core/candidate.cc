@@ -211,7 +211,13 @@ void Candidate::on_pre_grant(const NodeKey& from, const PreGrant& grant) {
     if (grant.nonce != ask_.terms.nonce) return;
     would_[from] = Grant{from, grant.is_data, grant.policy, {}};
     refusals_.erase(from);
-    if (would_win_with(would_[from]) && may_campaign()) begin_vote();
+    if (!would_win_with(would_[from]) || !may_campaign()) return;
+    // A majority has stored the last pause or resume, so one of these voters has it.
+    const auto& [voter, newest] =
+        *std::ranges::max_element(would_, {}, [](const auto& one) { return one.second.policy.id; });
+    if (!is_unasked(ask_.terms.kind) || !voter_.pause_excludes(newest.policy)) return begin_vote();
+    refusals_[voter].nonce = grant.nonce;
+    refusals_[voter].reason = RefuseReason::paused;
 }
 
 void Candidate::on_grant(const NodeKey& from, const VoteGrant& grant) {

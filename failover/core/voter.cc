@@ -63,10 +63,9 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
         return {};
     }
 
-    // A pause stops automatic elections, not a hand-over or an operator's order. If this voter has
-    // missed the term that made its list, it has also missed the last leader, and any resume.
-    const bool has_missed_term = token_ && token_->epoch() < config_.id.epoch && from != self();
-    if (is_unasked(terms.kind) && pause_excludes(from) && !has_missed_term)
+    // A pause stops automatic elections, not a hand-over or an operator's order. This voter may
+    // have missed its end, or the last leader. So another candidate decides by the pre-votes.
+    if (is_unasked(terms.kind) && from == self() && pause_excludes(hard_state_.policy))
         return {RefuseReason::paused};
 
     // G5  After a start, wait until every possible earlier promise has run out.

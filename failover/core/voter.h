@@ -113,6 +113,7 @@ class Voter : NodePart {
     Instant heard_leader() const { return heard_leader_; }
     Position leader_end() const { return leader_end_; }
     bool electable() const;
+    bool pause_excludes(const Policy& policy) const;  // this node may not stand under it
     Instant deadline() const;
     void check_invariants() const;
 
@@ -123,7 +124,6 @@ class Voter : NodePart {
     };
     Verdict judge(const NodeKey& from, const VoteAsk& ask) const;
     Instant promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const;
-    bool pause_excludes(const NodeKey& candidate) const;
     bool is_successor(const NodeKey& node) const;
     bool log_forbids(const GrantTerms& terms) const;
     bool counts_unlogged_commits() const;

@@ -176,13 +176,13 @@ void Voter::clear_suspect() {
 // ---- queries
 
 bool Voter::electable() const {
-    return counts_as_data() && !me()->nofailover && !pause_excludes(self());
+    return counts_as_data() && !me()->nofailover && !pause_excludes(hard_state_.policy);
 }
 
 // During a pause only the last leader or its named successor is elected.
-bool Voter::pause_excludes(const NodeKey& candidate) const {
-    if (!hard_state_.policy.paused) return false;
-    return !token_ || (token_->leader() != candidate && !is_successor(candidate));
+bool Voter::pause_excludes(const Policy& policy) const {
+    if (!policy.paused) return false;
+    return !token_ || (token_->leader() != self() && !is_successor(self()));
 }
 
 // The newest elected leader has named this node in its release.

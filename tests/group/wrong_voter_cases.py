@@ -2,6 +2,7 @@
 import shutil
 
 from groups import *
+from member_cases import keyed_cluster, switch_over, way_on
 from voter_cases import commit_in, elect, voters
 
 
@@ -146,3 +147,11 @@ def a_voter_that_returns_with_an_old_pause_stops_no_writes(lab):
 def the_removal_of_one_of_two_voters_names_its_cause(lab):
     a, b = elect(lab, 'ab', 'async')
     assert 'the last voter has no majority' in str(lab.tanist('members', 'remove', a, lab.endpoint(b)))
+
+
+@case
+def a_paused_group_elects_the_last_leader_beside_a_voter_that_has_missed_it(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.must('pause', a), eventually(lambda: lab.must('status', c)['failover']['policy']['paused']), lab.stop(c)
+    switch_over(lab, a, b), lab.kill(a, b), lab.start(b), lab.start(c)
+    assert lab.leader() == b and lab.must('status', b)['failover']['policy']['paused']

@@ -334,6 +334,25 @@ TEST_CASE_FIXTURE(Three, "node: pause is stored by a majority, then nobody is el
     CHECK_FALSE(node(candidate_rank).view().policy.paused);
 }
 
+TEST_CASE_FIXTURE(Three, "node: a voter that has missed the pause is not elected") {
+    cut[other(old)] = true;
+    step(old, event::Pause{true});
+    cut[other(old)] = false;
+    cut[old] = true;
+    run(10s);
+    CHECK(primary() == -1);
+}
+
+TEST_CASE_FIXTURE(Three, "node: a voter that has missed the resume prevents no election") {
+    step(old, event::Pause{true});
+    cut[other(old)] = true;
+    step(old, event::Pause{false});
+    cut[other(old)] = false;
+    cut[old] = true;
+    run(10s);
+    CHECK(primary() == other(other(old)));
+}
+
 TEST_CASE_FIXTURE(Three, "node: a paused group hands over on order") {
     step(old, event::Pause{true});
     const int next = other(old);

@@ -394,19 +394,16 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: T2, a second token that nobody signed is
     CHECK(find_action<action::Report>(actions) == nullptr);
 }
 
-TEST_CASE_FIXTURE(VoterFixture, "voter: a paused group grants nobody who was not asked to be") {
+TEST_CASE_FIXTURE(VoterFixture, "voter: a paused one does not stand, and reports its pause") {
     adopt(1, 1);
     Policy paused{{Epoch(1), 1}, 1, AckLevel::durable, true};
     voter->on_policy_store(key_of(1), {Epoch(1), paused});
     persist();
-    ask(2, 2);
-    CHECK(refused() == RefuseReason::paused);
     CHECK_FALSE(voter->electable());
-    VoteAsk ordered = ask_for(2, 2);
-    ordered.terms.kind = VoteKind::ordered;
-    ordered.order = order_of(config, VoteKind::ordered, 0, 2);
-    ask(ordered);
-    CHECK(granted());
+    pass(10s);
+    pre_ask(2, {});
+    REQUIRE(find_message<PreGrant>(actions) != nullptr);
+    CHECK(find_message<PreGrant>(actions)->policy == paused);
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: a witness stores the last watermark of a dead leader") {
