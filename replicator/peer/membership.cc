@@ -49,7 +49,7 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
             ++staying;
     }
     if (!supports_lease || staying * 2 > config->members.size()) return ok_status();
-    if (config->members.size() == 2) {
+    if (config->members.size() == 2 && rest.others(rest.author).empty()) {
         return refused(
             "without " + removed.name +
             " the last voter has no majority, and writes would stop; add a member first, or stop "

@@ -155,3 +155,9 @@ def a_paused_group_elects_the_last_leader_beside_a_voter_that_has_missed_it(lab)
     lab.must('pause', a), eventually(lambda: lab.must('status', c)['failover']['policy']['paused']), lab.stop(c)
     switch_over(lab, a, b), lab.kill(a, b), lab.start(b), lab.start(c)
     assert lab.leader() == b and lab.must('status', b)['failover']['policy']['paused']
+
+
+@case
+def one_of_two_voters_is_removed_right_after_its_successor_was_added(lab):
+    a, b = elect(lab, 'ab', 'async')
+    lab.start('c'), lab.add(a, 'c'), lab.must('members', 'remove', a, lab.endpoint(b))
