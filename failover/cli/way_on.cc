@@ -228,6 +228,49 @@ Json way_to_rejoin(const Layout& layout, const MemberList& list, const Asked& se
             {"command", "cp members " + shell_word(layout.members())}};
 }
 
+// This voter has missed a list of voters, so its own count of a majority means nothing.
+Json way_to_later_list(const Layout& layout, const MemberList& list, const Asked& self,
+                       const Asked& other) {
+    if (!self.said.votes || other.said.open || other.said.voters <= self.said.voters) return {};
+    const auto is_unknown = [&](const auto& voter) {
+        const std::optional<NodeKey> key = from_hex<NodeKey>(voter.first);
+        return key && list.node_of(*key) == nullptr;
+    };
+    if (!list.has_keys() || std::ranges::none_of(other.said.addresses, is_unknown))
+        return way(other.name + " has a later list of voters", other, "status", "");
+    return {{"why", other.name +
+                        " has a later list, with a voter whose key this node lacks; stop this "
+                        "tanistd, fetch the file `members` from " +
+                        other.name + ", and before the start"},
+            {"on", self.name},
+            {"command", "cp members " + shell_word(layout.members())}};
+}
+
+// A voter that was away during `members move` sends its votes to the old address.
+Json way_to_repeat_move(const Asked& self, const Asked& other) {
+    const auto own = self.said.addresses.find(self.said.key);
+    const auto known = other.said.addresses.find(self.said.key);
+    if (own == self.said.addresses.end() || known == other.said.addresses.end() ||
+        own->second == known->second)
+        return {};
+    return way(other.name + " looks for this node at " + known->second, other, "members move",
+               " " + shell_word(self.name) + " " + shell_word(own->second));
+}
+
+// A member is heard, and does not answer at its listed address.
+Json way_to_moved_voter(const Member& moved, const std::vector<Asked>& answering) {
+    const std::string why =
+        moved.name + " was heard just now, and does not answer at " + moved.endpoint;
+    std::string address = "ADDRESS";
+    for (const Asked& node : answering) {
+        const auto known = node.said.addresses.find(to_string(moved.key));
+        if (known != node.said.addresses.end() && known->second != moved.endpoint)
+            address = shell_word(known->second);
+    }
+    return way(why + "; if its own status names no way on, and it has moved", answering.front(),
+               "members move", " " + shell_word(moved.name) + " " + address);
+}
+
 // A primary needs no address, but its successor must dial it. A list without keys has dropped it.
 Json way_to_get_address(const MemberList& list, const Asked& self, const std::string& listens,
                         const Asked& other) {
@@ -240,14 +283,23 @@ Json way_to_get_address(const MemberList& list, const Asked& self, const std::st
                own->plain ? " " + address + " --name " + name : " " + name + " " + address);
 }
 
-// If a member has missed its removal, the others look dead to it.
-void warn_if_shut_out(Json& way, const std::vector<PolledStatus>& answers) {
+// If a member has missed its removal, the others look dead to it. So does a member that was added
+// while it was away.
+void warn_if_shut_out(Json& way, const Asked& self, const std::vector<PolledStatus>& answers) {
     const auto silent = std::ranges::find_if(
         answers, [](const PolledStatus& answer) { return answer.runs && !answer.reached; });
-    if (silent == answers.end()) return;
-    way["why"] = silent->endpoint +
-                 " runs and gives no answer, so see there whether this node was removed; if not, " +
-                 text(way, "why");
+    if (silent != answers.end()) {
+        way["why"] = silent->endpoint +
+                     " runs and gives no answer, so see there whether this node was removed, or "
+                     "whether that node was away and needs a copy of `members`; if not, " +
+                     text(way, "why");
+    } else if (self.said.may_be_removed &&
+               text(way, "command").find("--force") != std::string::npos) {
+        way["why"] =
+            "this node has heard no primary since its start, so it would not know members that "
+            "were added meanwhile; if there are none, " +
+            text(way, "why");
+    }
 }
 
 // A voter may hear a primary that this node cannot reach. No promotion is safe or possible then.
@@ -313,6 +365,10 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     for (const Asked& node : answering) {
         if (Json rejoin = way_to_rejoin(layout, keys, self, node); rejoin.is_object())
             return rejoin;
+        if (Json later = way_to_later_list(layout, keys, self, node); later.is_object())
+            return later;
+        if (Json repeat = way_to_repeat_move(self, node); repeat.is_object() && !misplaced)
+            return repeat;
         if (Json tell = way_to_get_address(keys, self, listens, node); tell.is_object())
             return tell;
         if (node.said.role == "fenced" && !node.said.votes && !node.said.superseded &&
@@ -324,15 +380,10 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     answers.push_back(self.said);
     Json chosen = choose_way(answering, missing, at(failover, "authority"), move,
                              !self.said.votes && may_all_be_removed(keys, answers));
-    if (chosen.is_object() && moved != nullptr) {
-        return {
-            {"why", moved->name + " was heard just now, and does not answer at " + moved->endpoint},
-            {"on", moved->name},
-            {"command", "tanist status DATABASE"}};
-    }
+    if (chosen.is_object() && moved != nullptr) return way_to_moved_voter(*moved, answering);
     if (Json cut = way_to_unreached_primary(answering); chosen.is_object() && cut.is_object())
         return cut;
-    if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, answers);
+    if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, self, answers);
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty() &&
         std::ranges::none_of(answering, &Asked::is_last_primary))

@@ -144,6 +144,8 @@ void read_failover(const Json& failover, PolledStatus& into) {
     std::string config = text(failover, "config");
     std::ranges::replace(config, '.', ':');
     if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
+    for (const Json& voter : at(failover, "voters"))
+        into.addresses[text(voter, "key")] = text(voter, "endpoint");
     into.promise_seconds = real(failover, "promise_seconds").value_or(0);
     into.leaderless = flag(failover, "leaderless");
     into.blocks_election = flag(failover, "blocks_election");

@@ -1,6 +1,7 @@
 // Asks several nodes for their status at the same time.
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -74,8 +75,9 @@ struct PolledStatus {
     double promise_seconds = 0;  // left of its promise to a leader
     bool leads = false;          // the node holds an epoch
     size_t data_needed = 0;      // data members for a promotion that loses nothing
-    std::pair<Epoch, uint64_t> voters;  // epoch and version of its list of voters
-    Position watermark;                 // see failover::NodeView
+    std::pair<Epoch, uint64_t> voters;             // epoch and version of its list of voters
+    std::map<std::string, std::string> addresses;  // of those voters, by key in hex
+    Position watermark;                            // see failover::NodeView
     bool lost_hard_state = false;
     bool leaderless = false;
 };

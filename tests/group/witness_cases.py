@@ -67,7 +67,15 @@ def a_witness_remembers_what_a_replica_lacks_after_a_kill(lab):
 def a_witness_with_a_later_list_blocks_no_forced_promotion(lab):
     keyed_cluster(lab, 'abw', *AUTOMATIC, **DEGRADES), eventually(lambda: voters(lab, 'b') == 3), takes_writes(lab, 'a')
     lab.kill('b'), lab.start('c'), lab.add('a', 'c'), eventually(lambda: voters(lab, 'w') == 4)
-    lab.kill('a', 'c'), lab.start('b'), follow_advice(lab, 'b')
+    lab.kill('a', 'c'), lab.start('b'), eventually(lambda: 'cp members' in str(lab.must('status', 'b')['way_on']))
+    lab.must('promote', 'b', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--degrade', '--yes'), takes_writes(lab, 'b')
+
+
+@case
+def a_voter_with_the_list_of_a_witness_is_told_to_force_if_the_new_voter_is_gone(lab):
+    keyed_cluster(lab, 'abw', *AUTOMATIC, **DEGRADES), eventually(lambda: voters(lab, 'b') == 3), takes_writes(lab, 'a')
+    lab.kill('b'), lab.start('c'), lab.add('a', 'c'), eventually(lambda: voters(lab, 'w') == 4), lab.kill('a', 'c')
+    subprocess.run('cp w/.group-tanist/members b/.group-tanist'.split(), check=True), lab.start('b'), follow_advice(lab, 'b')
 
 
 @case

@@ -1,4 +1,5 @@
 """Each change of the voters needs an election. A change after which that election must fail is not made."""
+import shlex
 import shutil
 
 from groups import *
@@ -161,3 +162,22 @@ def a_paused_group_elects_the_last_leader_beside_a_voter_that_has_missed_it(lab)
 def one_of_two_voters_is_removed_right_after_its_successor_was_added(lab):
     a, b = elect(lab, 'ab', 'async')
     lab.start('c'), lab.add(a, 'c'), lab.must('members', 'remove', a, lab.endpoint(b))
+
+
+@case
+def a_witness_that_has_missed_a_move_is_told_to_repeat_it(lab):
+    a, b, w = elect(lab, 'abw', 'async')
+    lab.stop(w), lab.stop(b), lab.serve('z', '--db', b + '/')
+    [lab.must('members', 'move', node, lab.endpoint(b), lab.endpoint('z')) for node in (b, a)]
+    eventually(lambda: not commit_in(lab, a, '2s')), lab.streams(a), lab.kill(a), lab.start(w), way_on(lab, w, 'members move')
+    lab.must(*shlex.split(way_on(lab, b, 'looks for this node at')['command'])[1:]), eventually(lambda: not commit_in(lab, b, '2s'))
+
+
+@case
+def a_voter_that_lacks_the_key_of_a_new_one_is_not_told_to_force(lab):
+    keyed_cluster(lab, 'abcw', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(voters(lab, n) == 4 for n in 'abcw'))
+    lab.stop('c'), lab.start('d'), lab.add('a', 'd'), eventually(lambda: voters(lab, 'w') == 5 and not commit_in(lab, 'a', '2s'))
+    lab.must('members', 'remove', 'a', 'b'), eventually(lambda: voters(lab, 'w') == 4 and not commit_in(lab, 'a', '2s'))
+    lab.kill('a', 'b'), lab.start('c'), way_on(lab, 'c', 'cp members'), lab.stop('c')
+    shutil.copy('w/.group-tanist/members', 'c/.group-tanist/members'), lab.start('c')
+    assert values(lab.leader() + '/x.db') == values('a/x.db')
