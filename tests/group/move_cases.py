@@ -307,3 +307,10 @@ def a_move_under_nohup_outlasts_its_terminal(lab):
     mover = lab.spawn(['nohup', lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
     eventually(lambda: os.path.exists('c/x.db')), mover.send_signal(signal.SIGHUP), lab.nodes['d'].send_signal(signal.SIGCONT)
     assert mover.wait(PATIENCE) == 0
+
+
+@case
+def the_advice_of_an_open_move_quotes_its_names(lab):
+    two_groups(lab), create('a/x y.db', 1), shows('b/x y.db', 1), lab.nodes['b'].send_signal(signal.SIGSTOP)
+    lab.tanist('move', 'a/x y.db', '--to', 'c'), (notice := lab.must('status', 'c')['notice'])
+    assert f"'{lab.folder}/a/x y.db' --to '{lab.folder}/c/x y.db'" in notice

@@ -2,6 +2,7 @@
 // until only one of the two files is the database. group/move.cc writes them.
 #pragma once
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/patterns.h"
 #include "replicator/os/file.h"
 
@@ -12,9 +13,14 @@ inline std::string move_arguments(const std::string& from, const std::string& to
     return from + " --to " + to;
 }
 inline std::string arguments_in(const std::string& line) { return line.substr(line.find(' ') + 1); }
+inline std::string command_for(const std::string& line) {
+    const std::string between = move_arguments("", ""), words = arguments_in(line);
+    const size_t end = std::min(words.find(between + "/"), words.size());
+    const std::string to = words.substr(std::min(end + between.size(), words.size()));
+    return "tanist move " + move_arguments(shell_word(words.substr(0, end)), shell_word(to));
+}
 inline std::string advice_for(const std::string& line) {
-    return "a move was interrupted; remove neither file, and run: tanist move " +
-           arguments_in(line);
+    return "a move was interrupted; remove neither file, and run: " + command_for(line);
 }
 
 inline Result<NameSet> read_moves(const Layout& group) {
@@ -27,10 +33,8 @@ inline Result<NameSet> read_moves(const Layout& group) {
 inline Status refuse_open_move(const Layout& group, const std::string& name) {
     for (const std::string& line : TANIST_TRY(read_moves(group))) {
         if (arguments_in(line).starts_with(move_arguments(group.path_of(name), "")))
-            return refused(
-                "it may have been moved; remove neither file until this has ended: "
-                "tanist move " +
-                arguments_in(line));
+            return refused("it may have been moved; remove neither file until this has ended: " +
+                           command_for(line));
     }
     return ok_status();
 }
