@@ -144,6 +144,7 @@ Status refuse_taken_name(const std::string& out) {
 }
 
 Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out) {
+    if (out.ends_with('/')) return refused(out + " names a directory; name the new file");
     TANIST_TRY(refuse_taken_name(out));
     const std::string place = real_path(out);
     const ActingAsOwner owner(directory_of(place));

@@ -60,5 +60,6 @@ def an_interrupted_backup_of_a_group_leaves_nothing(lab):
 
 
 @case
-def the_backup_of_a_group_may_be_named_with_a_slash(lab):
+def only_the_backup_of_a_group_may_be_named_with_a_slash(lab):
     create(A, 1), lab.cluster('a'), lab.must('backup', 'a', 'out/'), shows('out/x.db', 1)
+    assert 'name the new file' in str(lab.tanist('backup', A, 'other/'))
