@@ -101,9 +101,11 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
     std::map<std::string, std::string> unchecked;
     for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
+        // SQLite would join such a file with any WAL beside it.
+        if (files.differing.contains(name)) continue;
         const Result<Integrity> found = find_damage(linked_sqlite(), layout.path_of(name));
         const std::string damage = found ? found->damage : found.error().message;
-        if (!damage.empty()) files.differing.try_emplace(name, "integrity_check: " + damage);
+        if (!damage.empty()) files.differing[name] = "integrity_check: " + damage;
         if (found && !found->unchecked.empty()) unchecked[name] = found->unchecked;
     }
     const size_t equal = files.names.size() - files.differing.size();

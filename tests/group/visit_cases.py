@@ -105,3 +105,10 @@ def init_deletes_no_wal_of_an_emptied_file(lab):
     create(A, 1), lab.program(A, 'INSERT INTO t VALUES(2)'), lab.processes[-1].kill(), lab.processes[-1].wait(), os.truncate(A, 0)
     assert 'its -wal is not' in str(lab.tanist('init', A)) and os.path.getsize(A + '-wal')
     lab.must('init', A, '--create')
+
+
+@case
+def a_deep_verification_joins_no_restored_file_of_a_group_with_the_former_wal(lab):
+    create(A, 1), shutil.copy(A, 'backup'), shutil.copy(A, 'new'), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(2)')
+    shows(B, 1, 2), lab.processes[-1].kill(), lab.kill('a'), os.rename('new', A), lab.tanist('verify', 'a', '--deep')
+    assert filecmp.cmp(A, 'backup', shallow=False)
