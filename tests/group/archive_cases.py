@@ -293,7 +293,7 @@ def an_emptied_note_of_its_disk_lets_no_archive_begin_below_the_mount_point(lab)
 @case
 def a_damaged_position_of_the_archive_command_is_reported(lab):
     create('a/x.db'), lab.must('init', 'a/x.db'), open('a/x.db-tanist/archived', 'w').close()
-    lab.serve('a', '--db', 'a/x.db', '--archive-command', 'true %p'), eventually(lambda: 'may have a gap' in open('a.log').read())
+    lab.serve('a', '--db', 'a/x.db', '--archive-command', 'true %p'), eventually(lambda: 'may have a gap' in lab.must('status', 'a/x.db')['notice'])
 
 
 @case

@@ -33,6 +33,7 @@ std::optional<LogPoint> ArchiveCommandLoop::find_kept() {
         note(NoteLevel::warning, "the archive may have a gap, because its position cannot be read",
              {{"file", options_.layout.archived()},
               {"continues_after", to_string(log_.base().position)}});
+        may_have_gap_ = true;
     }
     ArchivePlace place{log_.base(), log_.end(), std::nullopt};
     if (kept) {
@@ -51,6 +52,11 @@ std::optional<LogPoint> ArchiveCommandLoop::find_kept() {
 }
 
 void ArchiveCommandLoop::start() {
+    if (may_have_gap_) {
+        control_.set_notice(Topic::event,
+                            "the files of archive_command may have a gap, because its position "
+                            "cannot be read; make a new backup");
+    }
     if (options_.runs_commands) thread_ = std::thread([this] { run(); });
 }
 

@@ -53,6 +53,7 @@ class ArchiveCommandLoop {
     ArchiveCommandLoopOptions options_;
     Log& log_;
     Control& control_;
+    bool may_have_gap_ = false;  // find_kept() sets it, so it precedes `archive_`
     ArchiveCommand archive_;
     std::deque<ArchiveEvent> events_;  // raised by actions
     std::atomic<uint64_t> needs_{1};
