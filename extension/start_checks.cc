@@ -74,6 +74,13 @@ bool engine_has_compared(DatabaseFile& file) {
     return true;
 }
 
+// A service shows itself only when it has asked the members. This process may be unable to start an
+// engine, as beside a daemon in another container.
+bool expects_engine(DatabaseFile& file) {
+    const ActingAsOwner owner(file.layout.db);
+    return engine_lives(file.layout.ship_lock()) || file.ensure_engine();
+}
+
 // The engine asks whether another node was promoted, and whether this node is a copy. A commit that
 // waits for no replica must not depend on an engine, so this wait is short and never fails.
 void let_engine_ask_members(DatabaseFile& file) {
@@ -83,7 +90,7 @@ void let_engine_ask_members(DatabaseFile& file) {
         if (role != Role::unknown && (role != Role::primary || !has_no_engine(file))) return;
         // An older block may still show the problem of an earlier engine, or of the original.
         const bool has_failed = role == Role::unknown && !file.control.problem().empty();
-        if (has_failed || !file.ensure_engine()) break;
+        if (has_failed || !expects_engine(file)) break;
         sleep_until_poll(file.control, 1ms, kComparePoll, pause_for);
     }
     read_role_again(file);

@@ -143,7 +143,9 @@ def a_former_primary_starts_as_a_replica_across_a_long_network(lab):
 
 @case
 def the_first_write_awaits_an_answer_across_a_long_network(lab):
-    (carried := supersede_from_afar(lab)), (started := beside(sync_cases.start, lab, 'a')), eventually(lambda: carried)
+    carried = supersede_from_afar(lab)
+    [os.remove('a/x.db-tanist/' + name) for name in ('control', 'waited')]  # nothing else makes the program wait
+    (started := beside(sync_cases.start, lab, 'a')), eventually(lambda: carried)
     assert failure(lab.connect('a/x.db'), 'INSERT INTO t VALUES(2)')
     started.result()
 
