@@ -85,7 +85,7 @@ class Handover {
     PromotionPlan plan_promotion(const OperatorCommand& asked);
     Epoch ask_members(PromotionPlan& plan);
     void look_for_renewals(PromotionPlan& plan);
-    void look_for_heartbeats(PromotionPlan& plan);
+    void look_for_heartbeats(PromotionPlan& plan, bool is_forced);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_being_elected_again() const;
     Status check_own_role() const;

@@ -337,12 +337,13 @@ void Handover::look_for_renewals(PromotionPlan& plan) {
 
 // A primary may live although it cannot be asked, because its address is missing or wrong. An early
 // heartbeat may have been on its way since before a fence or a kill.
-void Handover::look_for_heartbeats(PromotionPlan& plan) {
+void Handover::look_for_heartbeats(PromotionPlan& plan, bool is_forced) {
     const MemberList& list = elections_.list();
     const bool is_outside = is_primary_outside(list, elections_.self());
     const bool is_silent =
         elections_.manual() && plan.impossible.empty() && !plan.has_asked_primary;
-    if (!is_outside && !is_silent) return;
+    // This takes up to an idle heartbeat after the death of a primary.
+    if (!is_outside && (!is_silent || is_forced)) return;
     const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
     for (;; pause_for(kHeartbeatPoll)) {
         const Instant asked = boot_now();
@@ -367,7 +368,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
     const Epoch highest = ask_members(plan);
-    look_for_heartbeats(plan);
+    look_for_heartbeats(plan, asked.force && asked.accept_loss);
     if (elections_.list().version == 0) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
