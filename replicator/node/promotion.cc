@@ -342,7 +342,7 @@ void Handover::look_for_heartbeats(PromotionPlan& plan, bool is_forced) {
     const bool is_outside = is_primary_outside(list, elections_.self());
     const bool is_silent =
         elections_.manual() && plan.impossible.empty() && !plan.has_asked_primary;
-    // This takes up to an idle heartbeat after the death of a primary.
+    // This takes up to an idle heartbeat if the primary's machine has died.
     if (!is_outside && (!is_silent || is_forced)) return;
     const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
     for (;; pause_for(kHeartbeatPoll)) {
@@ -363,6 +363,7 @@ void Handover::look_for_heartbeats(PromotionPlan& plan, bool is_forced) {
 }
 
 PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
+    if (role_.replica()) role_.replica()->probe_session();
     // This wait comes first, so that the members' answers are fresh.
     const std::string unready = role_.replica() ? await_writable(site_, asked) : "";
     PromotionPlan plan;

@@ -273,6 +273,8 @@ bool Replica::hides_records() const {
 
 bool Replica::had_all() const { return state_->shared.had_all.load(); }
 
+void Replica::probe_session() { state_->shared.to_net.put(receiver_event::Probe{}); }
+
 bool Replica::lost_sync() const { return state_->shared.lost_sync.load(); }
 
 }  // namespace tanist

@@ -52,6 +52,8 @@ class Replica {
     // At some time since the start, the log durably had everything that the primary's log had.
     // Records that it may have lacked before are no longer missing. Any thread.
     bool had_all() const;
+    // If the primary has closed its connection, the session ends in a moment. Any thread.
+    void probe_session();
     bool lost_sync() const;  // a sync of the log failed; it must be opened again; any thread
     void stop();             // applies what is logged, acknowledges, ends the session
 

@@ -96,7 +96,10 @@ void ReplicaLoop::receive_all() {
             continue;
         }
         if (!peer_auth_->admits(*incoming, *envelope)) continue;
-        if (envelope->type == MessageType::status_ask) publish_view();
+        if (envelope->type == MessageType::status_ask) {
+            publish_view();
+            shared_.to_net.put(receiver_event::Probe{});
+        }
         if (shared_.host->serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) {

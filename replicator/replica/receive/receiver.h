@@ -128,18 +128,19 @@ struct Late {
     bool late;
     bool held = false;
 };
+// Somebody wants to know whether the primary is there. Only a send shows a closed connection.
+struct Probe {};
 struct ShuttingDown {};
 }  // namespace receiver_event
-using ReceiverEvent =
-    std::variant<receiver_event::Tick, receiver_event::Received, receiver_event::NotAdmitted,
-                 receiver_event::Written, receiver_event::Appended, receiver_event::AppendFailed,
-                 receiver_event::AppendAbandoned, receiver_event::SendFailed,
-                 receiver_event::Durable, receiver_event::Applied, receiver_event::NeedsSync,
-                 receiver_event::SyncLogBegun, receiver_event::SyncLogKept, receiver_event::Adopted,
-                 receiver_event::NotAdopted, receiver_event::EpochDurable,
-                 receiver_event::SyncWantsRange, receiver_event::SyncAskedAll,
-                 receiver_event::SyncInstalled, receiver_event::SyncFailed,
-                 receiver_event::Compared, receiver_event::Late, receiver_event::ShuttingDown>;
+using ReceiverEvent = std::variant<
+    receiver_event::Tick, receiver_event::Received, receiver_event::NotAdmitted,
+    receiver_event::Written, receiver_event::Appended, receiver_event::AppendFailed,
+    receiver_event::AppendAbandoned, receiver_event::SendFailed, receiver_event::Durable,
+    receiver_event::Applied, receiver_event::NeedsSync, receiver_event::SyncLogBegun,
+    receiver_event::SyncLogKept, receiver_event::Adopted, receiver_event::NotAdopted,
+    receiver_event::EpochDurable, receiver_event::SyncWantsRange, receiver_event::SyncAskedAll,
+    receiver_event::SyncInstalled, receiver_event::SyncFailed, receiver_event::Compared,
+    receiver_event::Late, receiver_event::Probe, receiver_event::ShuttingDown>;
 
 namespace receiver_action {
 struct Send {

@@ -147,6 +147,9 @@ struct Receiver::State {
         self.held = event.held;
         if (session) break_session(RefuseCode::unknown_session, "it was told when to apply");
     }
+    void on(const receiver_event::Probe&) {
+        if (open()) ack_at = now;
+    }
     void on(const receiver_event::ShuttingDown&) {
         stopping = true;
         if (session) break_session(RefuseCode::shutting_down, "this replica is shutting down");

@@ -355,6 +355,14 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a sync that breaks off leaves the 
     CHECK(receiver.view().state == ReplicaState::following);
 }
 
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a probe sends something, even without news") {
+    open_session();
+    actions = receiver.step(receiver_event::Tick{}, Instant{1});
+    REQUIRE(sent<Ack>() == nullptr);
+    actions = receiver.step(receiver_event::Probe{}, Instant{1});
+    CHECK(sent<Ack>() != nullptr);
+}
+
 // What a dropped log said late is of no log that is here.
 TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a sync's log that is ready too late is not used") {
     open_session();
