@@ -41,7 +41,8 @@ bool has_replicas(const DatabaseFile& file) {
 void record_commit_for_brake(DatabaseFile& file, uint32_t frames) {
     Control& control = file.control;
     if (file.settings.max_lag.unit == LagBound::Unit::none || !control) return;
-    if (file.engine_runs() && control->problem_topic != Topic::capture) return;
+    const bool is_packed = !file.in_group() || !control.is_packer_silent(boot_now());
+    if (file.engine_runs() && control->problem_topic != Topic::capture && is_packed) return;
     ControlUncaptured& uncaptured = control->uncaptured;
     if (uncaptured.since_ns.load() <= control->caught_up_ns.load()) {
         uncaptured.commits.store(0);
@@ -77,7 +78,7 @@ int brake(DatabaseFile& file) {
                          [&](Nanos pause) { file.control.wait_acks(tick, pause, false); });
     }
     file.ensure_engine();
-    if (pack(bound) != file.control->max_lag.load())
+    if (file.control->commit_policy.load() != 0 && pack(bound) != file.control->max_lag.load())
         report_policy(file.control, {.rule = kRuleOfMaxLag}, boot_now());
     file.last_error = "more than max_lag of " + file.layout.db +
                       " is on no replica yet, so nothing is written until they have caught up";

@@ -283,6 +283,10 @@ Nanos Control::ship_stall(Instant now) const {
     return runs && now - beat >= kThreadSilent ? now - beat : Nanos(0);
 }
 
+bool Control::is_packer_silent(Instant now) const {
+    return now - Instant{get(block_->group.beat_ns)} >= kThreadSilent;
+}
+
 AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const {
     AtRisk risk;
     const auto add = [&](uint64_t commits, uint64_t bytes, int64_t since_ns) {
@@ -318,9 +322,10 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
     };
     if (const WalMoment& end = wal->end; wal->in_group) {
         // A pending database must not delay the writers of the others. But if the packer hangs or
-        // is gone, the whole WAL counts.
-        if (const Instant beat{get(group.beat_ns)}; now - beat >= kThreadSilent) {
-            add(0, 0, beat.ns);
+        // is gone, the whole WAL counts. A commit that nobody has counted may be as old as the
+        // beat.
+        if (is_packer_silent(now)) {
+            if (end.frame != 0 && commits < end.change) add(0, 0, get(group.beat_ns));
             at_least(end.change, std::max(end.frame, end.change));
         }
     } else if (end.change != point.change) {
@@ -328,7 +333,8 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         constexpr uint32_t kJump = 1u << 30;
         const uint32_t since = std::min(end.change - point.change, std::max(end.change, 1u));
         const bool same_wal = end.salt1 == point.salt1 && end.salt2 == point.salt2;
-        if (risk.age.count() == 0 && !wal->engine_answers) add(0, 0, get(block_->engine_beat_ns));
+        if (risk.age.count() == 0 && !wal->engine_answers && end.frame != 0)
+            add(0, 0, get(block_->engine_beat_ns));
         at_least(since < kJump ? since : 1,
                  end.frame - (same_wal ? std::min(point.frame, end.frame) : 0));
     }

@@ -91,6 +91,10 @@ def commits_of_requests(lab, path, max_lag, settings):
     """A program opens the database for each commit of three pages or more, until it is braked."""
     with open(settings + '-tanist/tanist.toml', 'a') as file:
         file.write(f'max_lag = "{max_lag}"\n')
+    return commits_until_braked(lab, path)
+
+
+def commits_until_braked(lab, path):
     def is_refused():
         with contextlib.closing(lab.connect(path)) as db:
             db.execute('PRAGMA busy_timeout=0')
@@ -144,3 +148,27 @@ def a_failed_start_of_the_engine_promises_no_commits(lab):
     single_pair(lab)
     assert failure(lab.waiting(DB, timeout='100ms').execute('PRAGMA busy_timeout=0'), WRITE)
     eventually(lambda: 'no commit is shipped or confirmed' in open(DB + '-tanist/engine.log').read())
+
+
+def writes_after_idle_outage(lab, target):
+    create(DB), lab.must('init', target), lab.serve('b', '--db', 'b' + target[1:]), lab.add(target, 'b')
+    with unittest.mock.patch.dict(os.environ, TANIST_MAX_LAG='3s'):
+        lab.serve('a', '--db', target), become_equal('a', 'b'), lab.stop('a')
+    time.sleep(3.1)  # the last beat must be older than the bound
+    insert((db := lab.connect(DB)).execute('PRAGMA busy_timeout=0'), 1), insert(db, 2)
+
+
+@case
+def max_lag_as_a_time_begins_with_the_first_commit_of_an_outage(lab):
+    os.mkdir('b'), writes_after_idle_outage(lab, DB)
+
+
+@case
+def max_lag_as_a_time_begins_with_the_first_commit_of_an_outage_in_a_group(lab):
+    writes_after_idle_outage(lab, 'a/')
+
+
+@case
+def max_lag_counts_the_commits_beside_a_frozen_daemon_of_a_group(lab):
+    create(DB), lab.cluster(max_lag='5 commits'), lab.nodes['a'].send_signal(signal.SIGSTOP), eventually(lambda: lab.problems('a'))
+    assert 5 <= commits_until_braked(lab, DB) < 50
