@@ -44,7 +44,7 @@ void record_commit_for_brake(DatabaseFile& file, uint32_t frames) {
     const bool is_packed = !file.in_group() || !control.is_packer_silent(boot_now());
     if (file.engine_runs() && control->problem_topic != Topic::capture && is_packed) return;
     ControlUncaptured& uncaptured = control->uncaptured;
-    if (uncaptured.since_ns.load() <= control->caught_up_ns.load()) {
+    if (!control.counts_uncaptured()) {
         uncaptured.commits.store(0);
         uncaptured.bytes.store(0);
         uncaptured.since_ns.store(boot_now().ns);

@@ -287,6 +287,12 @@ bool Control::is_packer_silent(Instant now) const {
     return now - Instant{get(block_->group.beat_ns)} >= kThreadSilent;
 }
 
+bool Control::counts_uncaptured() const {
+    if (get(block_->uncaptured.since_ns) > get(block_->caught_up_ns)) return true;
+    const Lsn gap(get(block_->uncaptured_gap_lsn));
+    return gap > Lsn(get(block_->safe_lsn)) && gap > acks().durable_somewhere();
+}
+
 AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const {
     AtRisk risk;
     const auto add = [&](uint64_t commits, uint64_t bytes, int64_t since_ns) {
@@ -301,20 +307,21 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
             get(block_->unsafe_since_ns));
         risk.age = std::max(risk.age, ship_stall(now));  // that thread sets unsafe_since_ns
     }
+    // The extension and the WAL each know a part of the commits that the log lacks.
+    uint64_t commits = 0, bytes = 0;
+    const ControlUncaptured& counted = block_->uncaptured;
+    if (counts_uncaptured()) {
+        commits = get(counted.commits);
+        bytes = get(counted.bytes);
+        add(0, 0, get(counted.since_ns));
+    }
     const ControlGroup& group = block_->group;
     if (!wal) {
+        add(commits, bytes, 0);
         // A database of a group that the pack lacks counts as one commit.
         if (const int64_t since_ns = get(group.pending_since_ns))
             add(get(group.pending), 0, since_ns);
         return risk;
-    }
-    // The extension and the WAL each know a part of the commits that the log lacks.
-    uint64_t commits = 0, bytes = 0;
-    const ControlUncaptured& counted = block_->uncaptured;
-    if (const int64_t since_ns = get(counted.since_ns); since_ns > get(block_->caught_up_ns)) {
-        commits = get(counted.commits);
-        bytes = get(counted.bytes);
-        add(0, 0, since_ns);
     }
     const auto at_least = [&](uint32_t in_wal, uint32_t frames) {
         commits = std::max<uint64_t>(commits, in_wal);
@@ -343,6 +350,7 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
 }
 
 void Control::forget_risk() {
+    put(block_->uncaptured_gap_lsn, uint64_t{0});
     put(block_->safe_lsn, uint64_t{0});
     put(block_->unsafe_bytes, uint64_t{0});
     put(block_->unsafe_since_ns, int64_t{0});

@@ -183,6 +183,8 @@ class Control {
     AtRisk at_risk(const std::optional<VisibleWal>& wal, Instant now) const;
     // How long the ship thread has done nothing; zero while it works, or if there is none.
     Nanos ship_stall(Instant now) const;
+    // False: the log has the commits of ControlUncaptured as records, or a replica has their GAP.
+    bool counts_uncaptured() const;
     bool is_packer_silent(Instant now) const;  // of a group: it hangs or is gone
     // For a log whose records the earlier engines' counts do not describe.
     void forget_risk();

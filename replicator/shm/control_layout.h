@@ -143,7 +143,7 @@ struct ControlGather {
 constexpr Nanos kGatherLongest = std::chrono::milliseconds(2);
 
 // Extension: the commits under max_lag that nothing has captured. The WAL cannot tell, because a
-// last close removes it. They count only while `since_ns` is later than caught_up_ns.
+// last close removes it. They count while Control::counts_uncaptured().
 struct ControlUncaptured {
     std::atomic<int64_t> since_ns;  // boot clock; of the first one
     std::atomic<uint64_t> commits;
@@ -513,6 +513,8 @@ struct ControlBlock {
     std::atomic<uint64_t> superseded_by;
     // Primary: bit i is set if the replica in peer[i] takes too long to install its sync.
     std::atomic<uint64_t> overdue_installs;
+    // Primary: the GAP that stands for the `uncaptured` commits. They count until a replica has it.
+    std::atomic<uint64_t> uncaptured_gap_lsn;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -172,3 +172,10 @@ def max_lag_as_a_time_begins_with_the_first_commit_of_an_outage_in_a_group(lab):
 def max_lag_counts_the_commits_beside_a_frozen_daemon_of_a_group(lab):
     create(DB), lab.cluster(max_lag='5 commits'), lab.nodes['a'].send_signal(signal.SIGSTOP), eventually(lambda: lab.problems('a'))
     assert 5 <= commits_until_braked(lab, DB) < 50
+
+
+@case
+def max_lag_counts_the_commits_of_a_gap_until_a_replica_has_it(lab):
+    single_pair(lab), lab.stop('b'), commits_of_requests(lab, DB, '5 commits', DB), lab.serve('a', '--db', DB)
+    assert commits_until_braked(lab, DB) == 5 and lab.must('status', DB)['data_at_risk']['bytes'] > 50000
+    lab.serve('b', '--db', 'b/x.db'), insert(lab.connect(DB), 1), eventually(lambda: lab.must('status', DB)['data_at_risk']['bytes'] == 0)

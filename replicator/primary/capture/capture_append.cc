@@ -308,6 +308,7 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
     unreported.found_gap = true;
     unreported.bytes += sealed.record_bytes();
     control->gaps.fetch_add(1, std::memory_order_relaxed);
+    if (control.counts_uncaptured()) control->uncaptured_gap_lsn.store(sealed.lsn.value);
     const bool begins_log = sealed.lsn == Lsn(1);
     note(begins_log ? NoteLevel::info : NoteLevel::warning,
          "replicas must compare the database anew",
