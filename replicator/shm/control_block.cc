@@ -288,7 +288,11 @@ bool Control::is_packer_silent(Instant now) const {
 }
 
 bool Control::counts_uncaptured() const {
-    if (get(block_->uncaptured.since_ns) > get(block_->caught_up_ns)) return true;
+    const int64_t since_ns = get(block_->uncaptured.since_ns),
+                  packed_ns = get(block_->group.beat_ns);
+    // The capture of a pack goes on while its packer hangs.
+    if (since_ns > get(block_->caught_up_ns) || (packed_ns != 0 && since_ns > packed_ns))
+        return true;
     const Lsn gap(get(block_->uncaptured_gap_lsn));
     return gap > Lsn(get(block_->safe_lsn)) && gap > acks().durable_somewhere();
 }

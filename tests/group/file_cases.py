@@ -7,6 +7,7 @@ import signal
 import urllib.request
 
 from groups import *
+from no_engine_cases import commits_until_braked
 
 PTRACE_ATTACH, PTRACE_DETACH = 16, 17
 
@@ -398,7 +399,7 @@ def a_packer_that_hangs_is_reported_and_counts_for_max_lag(lab):
         tells = lambda said: 'has packed nothing' in said or 'has done nothing' in said
         eventually(lambda: tells(lab.must('status', 'a')['problem']))
         assert tells(str(lab.tanist('doctor', 'a')))
-        assert failure(lab.connect('a/x.db').execute('PRAGMA busy_timeout=0'), 'DELETE FROM t')
+        commits_until_braked(lab, 'a/x.db')
     finally:
         ptrace(PTRACE_DETACH)
 
