@@ -63,10 +63,8 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
         return {};
     }
 
-    // A pause stops automatic elections, not a hand-over or an operator's order. This voter may
-    // have missed its end, or the last leader. So another candidate decides by the pre-votes.
-    if (is_unasked(terms.kind) && from == self() && pause_excludes(hard_state_.policy))
-        return {RefuseReason::paused};
+    // A pause stops automatic elections, not a hand-over or an operator's order.
+    if (is_unasked(terms.kind) && pause_forbids(terms)) return {RefuseReason::paused};
 
     // G5  After a start, wait until every possible earlier promise has run out.
     if (now_ < withhold_until_) return {RefuseReason::restarted, withhold_until_ - now_};
@@ -108,6 +106,14 @@ Instant Voter::promise_ends_for(const NodeKey& from, const ReleaseCert* shown) c
         ends = std::min(ends, heard_leader_ + 3 * timing_.heartbeat);
     }
     return ends;
+}
+
+// This voter may have missed the end of the pause, or the last leader. So another candidate decides
+// by the pre-votes, unless that one has missed the last leader itself.
+bool Voter::pause_forbids(const GrantTerms& terms) const {
+    if (terms.candidate == self()) return pause_excludes(hard_state_.policy);
+    return hard_state_.policy.paused && token_ && token_->leader() != terms.candidate &&
+           terms.base.position.epoch < token_->epoch();
 }
 
 bool Voter::log_forbids(const GrantTerms& terms) const {

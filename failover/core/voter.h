@@ -125,6 +125,7 @@ class Voter : NodePart {
     Verdict judge(const NodeKey& from, const VoteAsk& ask) const;
     Instant promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const;
     bool is_successor(const NodeKey& node) const;
+    bool pause_forbids(const GrantTerms& terms) const;
     bool log_forbids(const GrantTerms& terms) const;
     bool counts_unlogged_commits() const;
     void refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict);

@@ -402,6 +402,8 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: a paused one does not stand, and reports
     CHECK_FALSE(voter->electable());
     pass(10s);
     pre_ask(2, {});
+    CHECK(refused() == RefuseReason::paused);  // that candidate has missed the last leader
+    pre_ask(2, {{Epoch(1), Lsn(1)}, {}});
     REQUIRE(find_message<PreGrant>(actions) != nullptr);
     CHECK(find_message<PreGrant>(actions)->policy == paused);
 }
