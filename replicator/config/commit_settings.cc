@@ -152,7 +152,7 @@ Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& o
     if (std::ranges::count(in_file, "keep", &TomlEntry::key) == 0)
         own.archive.keep = kept.archive.keep;
     if (std::exchange(own.archive.location, kept.archive.location)) {
-        note(NoteLevel::warning, describe_overridden(layout));
+        note(NoteLevel::warning, describe_overridden(layout, "archive"));
     } else {
         own.encrypt_at_rest = kept.encrypt_at_rest;
         note(NoteLevel::info, "archives as before; --archive off ends that",
@@ -161,20 +161,29 @@ Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& o
     return ok_status();
 }
 
-std::string describe_overridden(const Layout& layout) {
+std::string describe_overridden(const Layout& layout, const std::string& only) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings) return "";
     for (const auto& [names, path] : {std::pair(Names(kArchiveSettings), layout.archive_rule()),
                                       std::pair(Names(kCommitSettings), layout.rule())}) {
+        std::string first, others;
         for (const std::string name : names) {
             const std::string in_file = setting_text(file_of(*settings), name);
             const std::string in_force = setting_text(*settings, name);
-            if (in_file == in_force || in_file == setting_text({}, name)) continue;
-            return name + " = " + toml_quote(in_force) +
-                   " is remembered from a program or service, and goes before tanist.toml; to end "
-                   "that, remove " +
-                   path + " and restart the engine";
+            if (in_file == in_force) continue;
+            const bool is_named =
+                in_file != setting_text({}, name) && (only.empty() || name == only);
+            if (first.empty() && is_named)
+                first = name + " = " + toml_quote(in_force);
+            else
+                others += (others.empty() ? ", which also ends " : ", ") + name + " = " +
+                          toml_quote(in_force);
         }
+        if (first.empty()) continue;
+        return first +
+               " is remembered from a program or service, and goes before tanist.toml; to end "
+               "that, remove " +
+               path + " and restart the engine" + others;
     }
     return "";
 }

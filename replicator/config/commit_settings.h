@@ -43,8 +43,9 @@ Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role
 // Completes the settings of a service. `kept` are the same settings on top of `archive-rule`. That
 // file cannot end an archive of tanist.toml, or shorten a `keep` of it.
 Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& own);
-// "" unless one of the latter files goes before a setting that tanist.toml names.
-std::string describe_overridden(const Layout& layout);
+// "" unless one of the latter files goes before a setting that tanist.toml names. `only`: one
+// setting, or "" for all.
+std::string describe_overridden(const Layout& layout, const std::string& only);
 // The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". It leaves out what
 // tanist.toml sets.
 std::string rule_as_environment(const Layout& layout);

@@ -464,8 +464,11 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_notice(json, describe_changed_file(layout, role));
     if (live) add_notice(json, describe_removed(layout));
     if (live && role == Role::replica) add_notice(json, describe_long_wal(layout));
-    if (!live || (role == Role::primary && control->rule_follows_files.load() != 0))
-        add_notice(json, describe_overridden(layout));
+    // A service takes its other settings anew at each start.
+    const bool follows_files =
+        !live || (role == Role::primary && control->rule_follows_files.load() != 0);
+    if (follows_files || path_exists(layout.archive_rule()))
+        add_notice(json, describe_overridden(layout, follows_files ? "" : "archive"));
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);

@@ -214,9 +214,9 @@ def a_failed_note_of_the_settings_is_a_notice_until_it_is_written(lab):
 @case
 def a_service_goes_on_with_the_archive_that_has_overridden_its_file(lab):
     archive_and_stop(lab, 'old'), start(lab, 'a', '--archive', 'new'), lab.wait_archived(A), lab.stop('a')
-    start(lab, 'a', '--archive-every', '20ms'), insert(lab.connect(A), 2), lab.stop('a')
+    start(lab, 'a', '--archive-every', '20ms'), insert(lab.connect(A), 2), (notice := lab.must('status', A)['notice']), lab.stop('a')
     lab.must('restore', 'new', 'out.db'), shows('out.db', 1, 2)
-    assert 'goes before tanist.toml' in open('a.log').read()
+    assert 'goes before tanist.toml' in notice and 'also ends archive_every' in notice
 
 
 @case
