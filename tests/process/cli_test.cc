@@ -136,7 +136,7 @@ TEST_CASE("members: added, listed, removed") {
     CHECK(cli.json("members list app.db", 0)["members"].size() == 3);
     CHECK(cli.tanist("members add app.db tcp://127.0.0.1:7401").code == 3);
     CHECK(cli.tanist("members remove app.db b").code == 0);
-    CHECK(cli.json("members remove app.db b", 0).contains("not_told"));
+    CHECK(cli.tanist("members remove app.db b").code == 0);  // it tries again to tell that node
     CHECK(cli.tanist("members remove app.db c").code == 1);
     CHECK(cli.json("members list app.db", 0)["members"][1]["name"] == "127.0.0.1:7401");
 }
