@@ -268,7 +268,7 @@ TEST_CASE_FIXTURE(Voters, "way on: one voter has moved") {
 TEST_CASE_FIXTURE(Voters, "way on: all voters have moved") {
     restart_elsewhere({&a, &b, &c});
     move(a);
-    advice(*this, a.db, "status");  // it hears the others, and so asks for no force
+    advice(*this, a.db, " ADDRESS");  // it hears the others, and so asks for no force
     for (const Voter* node : {&b, &c}) move(*node);
     CHECK_MESSAGE(all_go_on(), story());
 }
