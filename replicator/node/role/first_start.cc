@@ -34,8 +34,8 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {
     if (TANIST_TRY(read_restored_mark(layout.db)).unchanged) return follow_with_restored(layout);
-    if (patterns) TANIST_TRY(refuse_inner_groups(layout, *patterns));
     const bool may_replace = replace || TANIST_TRY(holds_replica(layout.db));
+    if (patterns && may_replace) TANIST_TRY(refuse_inner_groups(layout, *patterns));
     if (layout.is_group() && !may_replace) TANIST_TRY(refuse_databases(layout, patterns));
     NodeFile node = TANIST_TRY(set_up_replica(layout, may_replace));
     // The extension then refuses writes to these files before the first sync, too.
