@@ -109,7 +109,7 @@ Instant Voter::promise_ends_for(const NodeKey& from, const ReleaseCert* shown) c
 }
 
 // This voter may have missed the end of the pause, or the last leader. So another candidate decides
-// by the pre-votes, unless that one has missed the last leader itself.
+// by the pre-votes, unless that candidate has missed the last leader.
 bool Voter::pause_forbids(const GrantTerms& terms) const {
     if (terms.candidate == self()) return pause_excludes(hard_state_.policy);
     return hard_state_.policy.paused && token_ && token_->leader() != terms.candidate &&

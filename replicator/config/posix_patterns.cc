@@ -42,8 +42,8 @@ std::string as_directory(std::string path) {
     return (path == "/" ? "" : path) + absent;
 }
 
-// True if the path reaches `root`, and then leaves the way that it names. Whoever changes that link
-// would take the databases out of the patterns.
+// True if `given` passes a link below `root`. A change of that link would take the databases out of
+// the patterns.
 bool passes_link_below(const std::string& root, const std::string& given) {
     const std::string absolute = given.starts_with('/') ? given : as_directory(".") + given;
     const std::string path = std::filesystem::path(absolute + "/").lexically_normal();

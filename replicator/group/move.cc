@@ -222,7 +222,7 @@ struct MoveSide {
         }
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
-    // As await(), for a file that is gone. Until then, a failover brings the file back.
+    // As await(), for a file that is gone. A replica that lags may bring the file back.
     Status await_removal(const SqliteApi& api) {
         const auto late = TANIST_TRY(await_packer(api, file.group, file.name));
         if (!late.empty()) return refused(late.begin()->second);

@@ -465,7 +465,7 @@ Status Elections::refuse_wrong_address(const std::string& name, const std::strin
     return runs && !is_answer_of(moved, said[1]) ? Status(wrong) : ok_status();
 }
 
-// True if another member is listed at the address where this one answers.
+// True if another member is listed at the address where `name` answers.
 bool Elections::has_taken_address(const std::string& name, const std::string& endpoint) {
     list();
     const Member* listed = list_.named(name);
@@ -486,7 +486,7 @@ Status Elections::move(const std::string& name, const std::string& endpoint) {
         Member moved = TANIST_TRY(find_member(nodes, name));
         if (moved.endpoint == endpoint) return ok_status();
         std::erase(next.nodes, moved);
-        // The other member is certainly elsewhere. If this guess is wrong, it needs its own move.
+        // The other member has left `endpoint`. If its new address is another, it needs a move.
         Member* other = next.named(endpoint);
         if (swaps && other != nullptr && !moved.endpoint.empty()) other->endpoint = moved.endpoint;
         moved.endpoint = endpoint;

@@ -17,7 +17,7 @@ namespace {
 constexpr Nanos kFreshAnswer = 1500ms;
 constexpr Nanos kHoldPatience = 1s;     // the longest wait of each step of a change
 constexpr Nanos kPackedWithin = 20ms;   // a group's commit, as a rule
-constexpr Nanos kFoundAgainAfter = 2s;  // a status costs the members
+constexpr Nanos kFoundAgainAfter = 2s;  // each attempt asks all members for their status
 constexpr Nanos kVoterChangePoll = 1ms;
 
 bool degrades(const failover::Config& list) {

@@ -34,7 +34,7 @@ bool ShipLoop::is_proved(const MemberList& list, const std::string& listed) cons
     const auto serves = [&](const std::string& own) {
         return own == listed || (is_wildcard(own) && HostPort(own).port == HostPort(listed).port);
     };
-    // A former primary has reached it, and nothing has changed since.
+    // A former primary has reached `listed`, and this node has not moved since.
     return std::ranges::any_of(endpoints_, serves) &&
            read_reached_at(options_.layout) == own_endpoint_;
 }
@@ -140,7 +140,7 @@ void ShipLoop::ship_to(std::vector<Member> members) {
     std::erase_if(witnesses_, [](const Member& member) { return !member.witness; });
     std::erase_if(members, [&](const Member& member) { return member.witness || !options_.ships; });
     std::erase_if(peers_, [&](std::unique_ptr<Peer>& peer) {
-        // What a peer has answered says nothing about another member at its address.
+        // The answers of a peer do not hold for another member at its address.
         const Member& known = peer->member;
         const auto same = std::ranges::find_if(members, [&](const Member& m) {
             return m.endpoint == known.endpoint &&

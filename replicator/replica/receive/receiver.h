@@ -128,7 +128,7 @@ struct Late {
     bool late;
     bool held = false;
 };
-// Somebody wants to know whether the primary is there. Only a send shows a closed connection.
+// A status or a promotion asks whether the primary runs. Only a send shows a closed connection.
 struct Probe {};
 struct ShuttingDown {};
 }  // namespace receiver_event
