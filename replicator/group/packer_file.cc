@@ -83,15 +83,15 @@ void report_checksums(Control& control, FileView& view, const std::string& name)
 
 // True if another file has taken the path, and the known file's WAL is still there. A WAL that was
 // copied with its database has the same salts, but another identity.
-bool is_beside_former_wal(const std::string& path, const FilePlace& known) {
+Result<bool> is_beside_former_wal(const std::string& path, const FilePlace& known) {
     const Result<FileStamp> file = stamp_of(path);
-    const Result<FileStamp> wal = stamp_of(path + "-wal");
-    if (!file || !wal || file->identity() == known.stamp.identity() ||
-        wal->identity() != known.wal_identity)
+    const Result<FileStamp> wal = file ? stamp_of(path + "-wal") : file;
+    if (!wal) return wal.error().code == Errc::not_found ? Result<bool>(false) : wal.error();
+    if (file->identity() == known.stamp.identity() || wal->identity() != known.wal_identity)
         return false;
-    const Result<File> opened = File::open_unchecked(path + "-wal", File::Mode::read);
-    uint8_t bytes[kWalHeaderBytes];
-    if (!opened || !opened->read_exactly_at(0, bytes)) return false;
+    const File opened = TANIST_TRY(File::open_unchecked(path + "-wal", File::Mode::read));
+    uint8_t bytes[kWalHeaderBytes] = {};
+    TANIST_TRY(opened.read_at(0, bytes));
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header && header->salt == known.wal.salt;
 }
@@ -259,7 +259,7 @@ Status Packer::refresh(const std::string& name, Work& work) {
     // A recovery would write that WAL into the new file. A program may do so at any time, and
     // leave no trace. So the notice comes first, and outlasts the problem.
     if (work.failing_since.ns != 0 && !view.recovers() &&
-        is_beside_former_wal(view.path(), ledger_.get(name).place)) {
+        TANIST_TRY(is_beside_former_wal(view.path(), ledger_.get(name).place))) {
         if (now - work.failing_since >= kRecoverAfter && !std::exchange(work.has_former_wal, true))
             report_former_wal(control_, name);
         if (!view.refresh() && view.is_left_over())

@@ -127,11 +127,12 @@ void ShipLoop::reload_members() {
 // call writes the reports.
 void ShipLoop::keep_diverged() {
     if (diverged_heard_.empty()) return;
-    const DivergedOfMembers kept = read_diverged_of_members(options_.layout);
+    const Result<DivergedOfMembers> kept = read_diverged_of_members(options_.layout);
+    if (!kept) return;
     DivergedOfMembers next = diverged_heard_;
-    next.insert(kept.begin(), kept.end());
+    next.insert(kept->begin(), kept->end());
     std::erase_if(next, [](const auto& member) { return member.second == 0; });
-    if (next == kept || keep_diverged_of_members(options_.layout, next)) diverged_heard_.clear();
+    if (next == *kept || keep_diverged_of_members(options_.layout, next)) diverged_heard_.clear();
 }
 
 // A member that left the list is disconnected, and its slot in the control block stays empty.

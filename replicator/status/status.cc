@@ -295,7 +295,11 @@ void add_notice(Json& json, const std::string& sentence) {
 // Diverged commits stop nothing, so they are a question and no problem. Requires: add_members().
 void add_diverged(Json& json, const Layout& layout, Role role) {
     DivergedOfMembers others;
-    if (role == Role::primary || role == Role::fenced) others = read_diverged_of_members(layout);
+    if (role == Role::primary || role == Role::fenced) {
+        const Result<DivergedOfMembers> kept = read_diverged_of_members(layout);
+        if (kept) others = *kept;
+        if (!kept) add_problem(json, "directory", kept.error().message);
+    }
     Json holders = Json::array();
     std::string names;
     const auto add = [&](const std::string& name, bool self, uint64_t sets) {

@@ -88,6 +88,16 @@ def a_group_joins_no_former_wal_to_a_file_that_was_moved_in(lab):
 
 
 @case
+def a_former_wal_that_cannot_be_read_is_not_joined(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        db = open_in_a_group(lab)
+    with contextlib.closing(db):
+        os.rename('other', A), os.symlink('0 read:*/a/x.db-wal', 'fails')
+    eventually(lambda: 'Input/output error' in str(lab.databases('a'))), os.remove('fails')
+    eventually(lambda: 'is of the former file' in str(lab.databases('a')))
+
+
+@case
 def a_groups_notice_of_a_former_wal_outlasts_that_wal(lab):
     db = open_in_a_group(lab)
     os.rename('other', A), eventually(lambda: FORMER_WAL in notice(lab)), db.close(), become_equal('a', 'b')

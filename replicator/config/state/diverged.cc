@@ -69,8 +69,9 @@ std::string describe_pack_tails(const Layout& layout) {
            layout.argument();
 }
 
-DivergedOfMembers read_diverged_of_members(const Layout& layout) {
+Result<DivergedOfMembers> read_diverged_of_members(const Layout& layout) {
     const Result<Bytes> bytes = read_file(layout.asks(), kDivergedNoteBytesMax);
+    if (!bytes && bytes.error().code == Errc::io) return bytes.error();
     const Json json = bytes ? parse_json(as_text(*bytes)) : Json();
     DivergedOfMembers members;
     if (!json.is_object()) return members;

@@ -21,8 +21,8 @@ std::string describe_pack_tails(const Layout& layout);
 
 using DivergedOfMembers = std::map<std::string, uint64_t>;  // by name; no value is zero
 
-// A file that cannot be read is empty. Each member reports again in its next session.
-DivergedOfMembers read_diverged_of_members(const Layout& layout);
+// An absent or damaged file is empty: each member reports again in its next session. Errors: io.
+Result<DivergedOfMembers> read_diverged_of_members(const Layout& layout);
 Status keep_diverged_of_members(const Layout& layout, const DivergedOfMembers& members);
 
 }  // namespace tanist
