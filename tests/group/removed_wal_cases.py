@@ -34,6 +34,12 @@ def a_group_without_its_wals_goes_on_after_an_init(lab):
 
 
 @case
+def a_group_that_was_copied_without_its_wals_does_not_start(lab):
+    create('a/x.db'), lab.cluster(), eventually(lambda: time.time() - os.path.getmtime('a/.group') > 0.1), crash_and_remove_wals(lab)
+    subprocess.run('mv a old && cp -a old a', shell=True, check=True), does_not_start(lab)
+
+
+@case
 def a_group_without_its_wals_is_not_elected_after_a_boot(lab):
     lab.own_machine('a'), elect(lab, 'abc', 'durable:1'), lab.kill('c'), crash_and_remove_wals(lab), does_not_start(lab)
     lab.start('c'), lab.leader(), lab.start('a'), shows('a/x.db', 1, 1), become_equal('b', 'a')

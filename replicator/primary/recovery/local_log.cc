@@ -225,10 +225,13 @@ Result<bool> is_as_last_seen(const Layout& layout, const FileStat& file, const C
 }
 
 // If the clock has gone back since the commit, a file with a past time may be a new one.
-bool is_unchanged_since(const FileStat& file, const RecordHeader& commit) {
+// A restored pack is refused, too. So for a pack, a chown or a copy that keeps the time is no
+// change.
+bool is_unchanged_since(const Layout& layout, const FileStat& file, const RecordHeader& commit) {
+    const int64_t changed_ns = layout.is_group() ? file.modified_ns : file.changed_ns;
     const int64_t now_ns = unix_now_ns();
-    if (file.changed_ns <= now_ns && now_ns < commit.commit_time_ns) return false;
-    return commit.commit_time_ns - file.changed_ns >= kFileClockLagNs;
+    if (changed_ns <= now_ns && now_ns < commit.commit_time_ns) return false;
+    return commit.commit_time_ns - changed_ns >= kFileClockLagNs;
 }
 
 // True if the -wal is none of these WALs, and no restart has made it from one of them.
@@ -255,7 +258,7 @@ Result<bool> has_lost_commits(const Layout& layout, Log& log, const Control& con
     const bool is_seen = TANIST_TRY(is_as_last_seen(layout, file, control));
     const bool must_have_all =
         TANIST_TRY(stat_if_there(layout.db + "-wal")).bytes <= 1
-            ? is_seen || is_unchanged_since(file, last)
+            ? is_seen || is_unchanged_since(layout, file, last)
             : is_seen &&
                   TANIST_TRY(has_other_wal(layout, {control.captured().salt1, last.wal.salt1}));
     if (!must_have_all) return false;
