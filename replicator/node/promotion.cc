@@ -369,7 +369,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
     const Epoch highest = ask_members(plan);
-    look_for_heartbeats(plan, asked.force && asked.accept_loss);
+    look_for_heartbeats(plan, asked.force && asked.accept_loss && !asked.asserted.empty());
     if (elections_.list().version == 0) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");

@@ -18,6 +18,12 @@ def a_primary_that_is_heard_and_cannot_be_asked_prevents_a_plain_promotion(lab):
 
 
 @case
+def force_needs_the_operators_word_while_a_primary_is_heard(lab):
+    lead_at_wrong_address(lab)
+    assert 'needs your word' in str(lab.tanist('promote', 'c', '--force', '--accept-loss', '--yes').get('error'))
+
+
+@case
 def a_replica_at_a_wrong_advertised_address_is_told_so(lab):
     lead_at_wrong_address(lab), lab.tanist('switchover', 'a', '--to', 'c')
     assert way_on(lab, 'a', 'correct `advertise`')['on'] == 'c'
