@@ -41,8 +41,10 @@ bool has_replicas(const DatabaseFile& file) {
 void record_commit_for_brake(DatabaseFile& file, uint32_t frames) {
     Control& control = file.control;
     if (file.settings.max_lag.unit == LagBound::Unit::none || !control) return;
-    const bool is_packed = !file.in_group() || !control.is_packer_silent(boot_now());
-    if (file.engine_runs() && control->problem_topic != Topic::capture && is_packed) return;
+    // A hang shows only after seconds. In a group no WAL tells afterwards what the packer lacks.
+    if (!file.in_group() && file.engine_runs() && file.engine_answers() &&
+        control->problem_topic != Topic::capture)
+        return;
     ControlUncaptured& uncaptured = control->uncaptured;
     if (!control.counts_uncaptured()) {
         uncaptured.commits.store(0);

@@ -86,11 +86,6 @@ bool start_daemon_at_open(DatabaseFile& file) {
     return file.daemon_of_open.start(file.layout, file.own_archive).ok();
 }
 
-bool has_running_engine(const Control& control) {
-    return control->engine_state.load() == static_cast<uint32_t>(EngineState::running) &&
-           engine_sign(*control) != EngineSign::gone;
-}
-
 bool has_fresh_beat(const Control& control) {
     if (!control) return false;
     const int64_t beat_ns = control->engine_beat_ns.load(std::memory_order_acquire);
@@ -323,7 +318,7 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
     return ok_status();
 }
 
-bool DatabaseFile::engine_runs() const { return control && has_running_engine(control); }
+bool DatabaseFile::engine_runs() const { return control && control.has_running_engine(); }
 
 bool DatabaseFile::is_captured_through(Instant moment) const {
     return Instant{control->caught_up_ns.load()} > moment &&
@@ -402,7 +397,7 @@ void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
     Control& shared = *opened;
     const bool is_due =
         shared.came_first() || shared->last_closes.load() != shared->last_closes_done.load();
-    if (is_due && has_running_engine(shared) && has_fresh_beat(shared))
+    if (is_due && shared.has_running_engine() && has_fresh_beat(shared))
         await_last_close(layout, shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 

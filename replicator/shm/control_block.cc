@@ -283,8 +283,15 @@ Nanos Control::ship_stall(Instant now) const {
     return runs && now - beat >= kThreadSilent ? now - beat : Nanos(0);
 }
 
-bool Control::is_packer_silent(Instant now) const {
-    return now - Instant{get(block_->group.beat_ns)} >= kThreadSilent;
+bool Control::has_working_packer(Instant now) const {
+    const Instant beat{get(block_->group.beat_ns)};
+    return beat.ns != 0 && now - beat < kThreadSilent && has_running_engine() &&
+           get(block_->problem_topic) != Topic::capture;
+}
+
+bool Control::has_running_engine() const {
+    return block_->engine_state.load() == static_cast<uint32_t>(EngineState::running) &&
+           engine_sign(*block_) != EngineSign::gone;
 }
 
 bool Control::counts_uncaptured() const {
@@ -314,7 +321,7 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
     // The extension and the WAL each know a part of the commits that the log lacks.
     uint64_t commits = 0, bytes = 0;
     const ControlUncaptured& counted = block_->uncaptured;
-    if (counts_uncaptured()) {
+    if (counts_uncaptured() && !has_working_packer(now)) {
         commits = get(counted.commits);
         bytes = get(counted.bytes);
         add(0, 0, get(counted.since_ns));
@@ -327,27 +334,19 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
             add(get(group.pending), 0, since_ns);
         return risk;
     }
-    const auto at_least = [&](uint32_t in_wal, uint32_t frames) {
-        commits = std::max<uint64_t>(commits, in_wal);
-        bytes = std::max(bytes, uint64_t{frames} * wal->page_bytes);
-    };
-    if (const WalMoment& end = wal->end; wal->in_group) {
-        // A pending database must not delay the writers of the others. But if the packer hangs or
-        // is gone, the whole WAL counts. A commit that nobody has counted may be as old as the
-        // beat.
-        if (is_packer_silent(now)) {
-            if (end.frame != 0 && commits < end.change) add(0, 0, get(group.beat_ns));
-            at_least(end.change, std::max(end.frame, end.change));
-        }
-    } else if (end.change != point.change) {
+    // A pending database of a group must not delay the writers of the others.
+    const WalMoment& end = wal->end;
+    const bool same_wal = end.salt1 == point.salt1 && end.salt2 == point.salt2;
+    const bool is_recovered = same_wal && end.frame == point.frame;
+    if (!wal->in_group && end.change != point.change && !is_recovered) {
         // A new wal-index counts from 0, until the engine marks it.
         constexpr uint32_t kJump = 1u << 30;
         const uint32_t since = std::min(end.change - point.change, std::max(end.change, 1u));
-        const bool same_wal = end.salt1 == point.salt1 && end.salt2 == point.salt2;
+        const uint32_t frames = end.frame - (same_wal ? std::min(point.frame, end.frame) : 0);
         if (risk.age.count() == 0 && !wal->engine_answers && end.frame != 0)
             add(0, 0, get(block_->engine_beat_ns));
-        at_least(since < kJump ? since : 1,
-                 end.frame - (same_wal ? std::min(point.frame, end.frame) : 0));
+        commits = std::max<uint64_t>(commits, since < kJump ? since : 1);
+        bytes = std::max(bytes, uint64_t{frames} * wal->page_bytes);
     }
     add(commits, bytes, 0);
     return risk;

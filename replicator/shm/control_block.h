@@ -185,7 +185,7 @@ class Control {
     Nanos ship_stall(Instant now) const;
     // False: the log has the commits of ControlUncaptured as records, or a replica has their GAP.
     bool counts_uncaptured() const;
-    bool is_packer_silent(Instant now) const;  // of a group: it hangs or is gone
+    bool has_running_engine() const;  // it may be stopped or hang
     // For a log whose records the earlier engines' counts do not describe.
     void forget_risk();
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine
@@ -239,6 +239,7 @@ class Control {
     ProgramSync oldest_program_sync();
 
   private:
+    bool has_working_packer(Instant now) const;
     void unmap();
     Status check_size_limit(uint64_t bytes) const;
     ControlBlock* block_ = nullptr;

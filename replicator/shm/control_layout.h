@@ -143,7 +143,7 @@ struct ControlGather {
 constexpr Nanos kGatherLongest = std::chrono::milliseconds(2);
 
 // Extension: the commits under max_lag that nothing has captured. The WAL cannot tell, because a
-// last close removes it. They count while Control::counts_uncaptured().
+// last close removes it. They count while Control::counts_uncaptured(), unless a packer works.
 struct ControlUncaptured {
     std::atomic<int64_t> since_ns;  // boot clock; of the first one
     std::atomic<uint64_t> commits;

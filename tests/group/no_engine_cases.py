@@ -179,3 +179,24 @@ def max_lag_counts_the_commits_of_a_gap_until_a_replica_has_it(lab):
     single_pair(lab), lab.stop('b'), commits_of_requests(lab, DB, '5 commits', DB), lab.serve('a', '--db', DB)
     assert commits_until_braked(lab, DB) == 5 and lab.must('status', DB)['data_at_risk']['bytes'] > 50000
     lab.serve('b', '--db', 'b/x.db'), insert(lab.connect(DB), 1), eventually(lambda: lab.must('status', DB)['data_at_risk']['bytes'] == 0)
+
+
+@case
+def max_lag_counts_no_commit_that_a_frozen_daemon_has_packed(lab):
+    create(DB), lab.cluster(max_lag='9 commits'), (db := lab.waiting(DB)), [insert(db, value) for value in range(20)]
+    lab.nodes['a'].send_signal(signal.SIGSTOP), eventually(lambda: lab.problems('a'))
+    assert 25 <= commits_until_braked(lab, DB) <= 29
+
+
+@case
+def max_lag_counts_the_first_commits_beside_a_frozen_daemon(lab):
+    create(DB), lab.cluster(max_lag='9 commits'), (db := lab.connect(DB)), insert(db, 0), lab.streams('a')
+    lab.nodes['a'].send_signal(signal.SIGSTOP), [insert(db, value) for value in range(6)], eventually(lambda: lab.problems('a'))
+    assert commits_until_braked(lab, DB) <= 11
+
+
+@case
+def max_lag_counts_no_recovery_of_a_wal(lab):
+    single_pair(lab), lab.serve('a', '--db', DB), lab.program(DB, "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(1)")
+    shows('b/x.db', 1), lab.kill('a'), lab.processes[-1].kill(), lab.processes[-1].wait()
+    assert commits_of_requests(lab, DB, '1 commits', DB) == 2
