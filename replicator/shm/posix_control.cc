@@ -97,11 +97,16 @@ Error two_boot_ids(const File& file) {
 // Requires: MakerLock. The magic is cleared first and set last. If this process is killed in
 // between, the next one creates the block again. Only the data at risk is kept from an earlier
 // boot.
-void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
+void make_block(Control& control, const Id128<struct BootTag>& boot) {
+    ControlBlock& block = *control;
     const bool is_of_this_version =
         block.magic.load() == kControlMagic && block.version.load() == kControlVersion;
-    const uint64_t safe_lsn = is_of_this_version ? block.safe_lsn.load() : 0;
-    const uint64_t unsafe_bytes = is_of_this_version ? block.unsafe_bytes.load() : 0;
+    std::vector<std::pair<std::atomic<uint64_t>*, uint64_t>> kept;
+    const auto keep = [&](auto&... words) { (kept.emplace_back(&words, words.load()), ...); };
+    if (is_of_this_version) keep(block.safe_lsn, block.unsafe_bytes);
+    const bool has_uncaptured = is_of_this_version && control.counts_uncaptured();
+    if (has_uncaptured)
+        keep(block.uncaptured.commits, block.uncaptured.bytes, block.uncaptured_gap_lsn);
     block.magic.store(0, std::memory_order_release);
     auto* bytes = reinterpret_cast<std::atomic<uint8_t>*>(&block);
     for (size_t i = sizeof(block.magic); i < sizeof(block); ++i) {
@@ -112,8 +117,8 @@ void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
     }
     // The packer's FIFO may still hold requests with the tickets of an earlier block.
     block.group.tickets.store(static_cast<uint32_t>(random_u64()), std::memory_order_relaxed);
-    block.safe_lsn.store(safe_lsn, std::memory_order_relaxed);
-    block.unsafe_bytes.store(unsafe_bytes, std::memory_order_relaxed);
+    for (const auto& [word, value] : kept) word->store(value, std::memory_order_relaxed);
+    if (has_uncaptured) block.uncaptured.since_ns.store(boot_now().ns, std::memory_order_relaxed);
     block.version.store(kControlVersion, std::memory_order_relaxed);
     block.magic.store(kControlMagic, std::memory_order_release);
 }
@@ -151,7 +156,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
                              " is in use by another version of Tanist; restart every program "
                              "that has this database open"};
         }
-        if (now != Fitness::fits) make_block(*control.block_, boot);
+        if (now != Fitness::fits) make_block(control, boot);
     }
     if (presence) {
         control.came_first_ = control.nobody_present();

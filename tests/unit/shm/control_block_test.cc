@@ -57,6 +57,19 @@ TEST_CASE("control: a block of another boot is made anew") {
     CHECK(made(dir.path("control"), true)->epoch.load() == 0);
 }
 
+TEST_CASE("control: what a gap stands for outlasts a boot, until a replica has the gap") {
+    TempDir dir;
+    Control old = made(dir.path("control"), false);
+    old->uncaptured.bytes.store(9000);
+    old->uncaptured_gap_lsn.store(5);
+    old->boot[3].fetch_add(1);
+    Control next = made(dir.path("control"), false);
+    next->caught_up_ns.store(boot_now().ns);
+    CHECK(next.at_risk({}, boot_now()).bytes == 9000);
+    next->safe_lsn.store(5);
+    CHECK(next.at_risk({}, boot_now()).bytes == 0);
+}
+
 TEST_CASE("control: a block of another version in use is left alone") {
     TempDir dir;
     Control other = made(dir.path("control"), true);
