@@ -143,6 +143,7 @@ class Voter : NodePart {
     void keep_watermark(const Renew& renew);
     void promise_epoch(Epoch epoch);
     bool counts_as_data() const;
+    Instant next_promise_ask() const;
     bool has_learned() const;
     void replace_lost_hard_state(const char* by);
     void ask_for_end();
@@ -171,6 +172,7 @@ class Voter : NodePart {
     std::map<NodeKey, bool> answers_;  // lost hard state: who answered; true: it lost its own, too
     uint64_t ask_nonce_ = 0;
     Instant ask_again_{0};
+    PolicyId resumed_;  // the newest policy without a pause that another voter has reported
 };
 
 }  // namespace tanist::failover

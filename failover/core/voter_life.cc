@@ -69,9 +69,16 @@ void Voter::on_persisted(uint64_t serial) {
 void Voter::on_tick() {
     if (now_ >= persist_at_) persist();
     if (hard_state_.suspect && !hard_state_.lost) return ask_for_end();
-    if (!hard_state_.lost || now_ < ask_again_) return;
+    if (now_ < next_promise_ask()) return;
     ask_again_ = now_ + kVoterAsksEvery;
     send_to_others(PromiseAsk{ask_nonce_});
+}
+
+// A paused voter asks for no pre-vote, so without a leader only this question tells it of a resume.
+Instant Voter::next_promise_ask() const {
+    if (hard_state_.lost) return ask_again_;
+    const bool may_have_missed_resume = counts_as_data() && pause_excludes(hard_state_.policy);
+    return may_have_missed_resume ? std::max(ask_again_, campaign_after()) : Instant{INT64_MAX};
 }
 
 void Voter::on_promise_ask(const NodeKey& from, const PromiseAsk& ask) {
@@ -87,6 +94,7 @@ void Voter::on_promise_ask(const NodeKey& from, const PromiseAsk& ask) {
 // missing ones can no longer lead to a token. For that the answers must be newer than the last
 // loss, so each newly reported loss restarts the questions.
 void Voter::on_promise_answer(const NodeKey& from, const PromiseAnswer& reply) {
+    if (!reply.policy.paused) resumed_ = std::max(resumed_, reply.policy.id);
     if (!hard_state_.lost || reply.nonce != ask_nonce_) return;
     if (answers_.contains(from) && answers_[from] == reply.lost) return;
     answers_[from] = reply.lost;
@@ -181,7 +189,7 @@ bool Voter::electable() const {
 
 // During a pause only the last leader or its named successor is elected.
 bool Voter::pause_excludes(const Policy& policy) const {
-    if (!policy.paused) return false;
+    if (!policy.paused || policy.id < resumed_) return false;
     return !token_ || (token_->leader() != self() && !is_successor(self()));
 }
 
@@ -213,8 +221,7 @@ Instant Voter::withholds_until() const {
 }
 
 Instant Voter::deadline() const {
-    return hard_state_.lost || hard_state_.suspect ? std::min(ask_again_, persist_at_)
-                                                   : persist_at_;
+    return std::min(hard_state_.suspect ? ask_again_ : next_promise_ask(), persist_at_);
 }
 
 }  // namespace tanist::failover

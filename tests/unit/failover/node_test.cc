@@ -348,9 +348,21 @@ TEST_CASE_FIXTURE(Three, "node: a voter that has missed the resume prevents no e
     cut[other(old)] = true;
     step(old, event::Pause{false});
     cut[other(old)] = false;
+    step(other(old), event::MayStand{false});
     cut[old] = true;
     run(10s);
     CHECK(primary() == other(other(old)));
+}
+
+TEST_CASE_FIXTURE(Three, "node: a voter that has missed the resume is elected if no other stands") {
+    step(old, event::Pause{true});
+    cut[other(old)] = true;
+    step(old, event::Pause{false});
+    step(other(other(old)), event::MayStand{false});
+    cut[other(old)] = false;
+    cut[old] = true;
+    run(10s);
+    CHECK(primary() == other(old));
 }
 
 TEST_CASE_FIXTURE(Three, "node: a paused group hands over on order") {
