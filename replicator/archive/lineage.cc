@@ -229,7 +229,7 @@ std::string describe_conflict(const std::vector<HistorySpan>& spans, const Histo
 std::string describe_skipped(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
     for (const HistorySpan& span : spans) {
         if (span.has_base || span.end.lsn <= kRecordsOfStart ||
-            span.origin.began >= own.origin.began)
+            span.origin.began >= own.origin.began || descends_from(spans, own, span))
             continue;
         return "an earlier start of this database ended before its first base, so its commits "
                "until " +

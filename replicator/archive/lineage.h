@@ -47,7 +47,8 @@ Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpa
 // "": restore_if_missing can choose among `spans`, and no ancestor of `own` has grown after its
 // child was restored. Pure.
 std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own);
-// "": no history before `own` has commits and lacks a base. Pure.
+// "": no history before `own` has commits and lacks a base. The base of an ancestor may expire.
+// Pure.
 std::string describe_skipped(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 // `copy` may descend from a database at another path. Returns its newest history, or null. Pure.
 const HistorySpan* original_of(const std::vector<HistorySpan>& spans, const HistorySpan& copy);

@@ -36,7 +36,7 @@ class Planner {
         : history_(history), catalog_(catalog), timelines_(timelines_of(catalog)) {}
 
     Result<RestorePlan> operator()(Latest) const {
-        if (timelines_.empty()) return missing("has no log files");
+        if (timelines_.empty()) return no_log_files();
         RestorePlan chosen =
             TANIST_TRY(plan(timelines_.front(), end_of(*timelines_.front().logs.back())));
         for (const Timeline& branch : timelines_) {
@@ -89,8 +89,7 @@ class Planner {
                 found.emplace_back(&timeline, mark);
             later = &timeline;
         }
-        if (found.empty())
-            return later == nullptr ? missing("has no log files") : gap_before(*later);
+        if (found.empty()) return later == nullptr ? no_log_files() : gap_before(*later);
         const auto [timeline, nearest] =
             std::ranges::max(found, {}, [](const auto& one) { return one.second.time; });
         RestorePlan chosen = TANIST_TRY(plan(*timeline, nearest));
@@ -208,6 +207,18 @@ class Planner {
         return missing(
             "has a gap after " + say(end_of(before)) + ": " + cause + ", and " +
             (base == nullptr ? "no base follows" : "the next base is at " + say(end_of(*base))));
+    }
+
+    // Nothing shows whether commits have followed a base, so the operator must choose it.
+    Error no_log_files() const {
+        for (auto base = catalog_.bases.rbegin(); base != catalog_.bases.rend(); ++base) {
+            if (base->from != base->last) continue;
+            return missing(
+                "has no log files, so its base may lack later commits; that base is at "
+                "--to-position " +
+                to_string(base->last.position));
+        }
+        return missing("has no log files");
     }
 
     Error missing(const std::string& what) const {

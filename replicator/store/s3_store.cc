@@ -179,6 +179,8 @@ Error s3_error(const ClientReply& reply) {
     const bool passing = reply.status >= 500 || reply.status == 408 || code == "RequestTimeout" ||
                          code == "IncompleteBody" || code == "XAmzContentSHA256Mismatch";
     if (passing) return {Errc::unreachable, text};
+    if (code == "AccessDenied")
+        return invalid(text + "; allow these credentials to list, get, put and delete objects");
     if (reply.status == 401 || reply.status == 403) {
         return invalid(text + "; check the credentials and this machine's clock");
     }

@@ -1,4 +1,5 @@
 """Which of the histories in one archive a restore takes."""
+import re
 import shutil
 
 from archive_cases import commit, doctor_at_rest, fail_over, has_problem, restored, set_up, start
@@ -259,3 +260,17 @@ def an_old_machine_whose_history_expired_can_be_filled_from_its_successor(lab):
     move_to_new_machine(lab, '--keep', '1s'), eventually(lambda: commit(lab, 'a', 3) and len(glob.glob('archive/*/base/*')) == 1)
     return_to_old_machine(lab), remove_database(), serve_filled(lab), commit(lab, 'a', 4)
     assert restored(lab)[-2:] == [3, 4] and not lab.problems('a/x.db')
+
+
+@case
+def an_ancestor_whose_base_has_expired_is_no_lost_start(lab):
+    set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), (bases := glob.glob('archive/*/base'))
+    serve_filled(lab), lab.wait_archived('a/x.db'), lab.stop('a'), shutil.rmtree(*bases), serve_filled(lab), commit(lab, 'a', 2)
+    assert not lab.problems('a/x.db')
+
+
+@case
+def a_base_without_log_files_is_restored_by_its_position(lab):
+    set_up(lab), lab.stop('a'), [shutil.rmtree(path) for path in glob.glob('archive/*/log')]
+    advice = re.search(r'(--to-position) (\d+:\d+)', lab.tanist('restore', 'archive', 'out')['error']['message'])
+    lab.must('restore', 'archive', 'out', *advice.groups())
