@@ -139,7 +139,9 @@ void Archiver::stop() {
     changed_.notify_all();
     if (log_thread_.joinable()) log_thread_.join();
     if (base_thread_.joinable()) base_thread_.join();
-    control_.set_archive(ArchiveKind::store, {});
+    // Without an engine, only this report tells the status that commits are missing.
+    if (!options_.primary || Lsn(through_) >= committed())
+        control_.set_archive(ArchiveKind::store, {});
 }
 
 Status Archiver::pause(Nanos time) {

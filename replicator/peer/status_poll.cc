@@ -206,6 +206,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.lacks_archive = flag(json, "lacks_archive");
     into.lacks_store = flag(json, "lacks_store");
     into.lacks_command = flag(json, "lacks_command");
+    into.archive_problem = text(at(json, "problems"), "archive");
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.cannot_vote = text(json, "cannot_vote");
     into.forgot_voters = flag(json, "forgot_voters");
@@ -259,6 +260,8 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
     } else if (!text(archive, "failing").empty()) {
         add(" cannot archive the records from before its last sync, and archiving fails here; "
             "the archive may get a gap");
+    } else if (archive.is_object() && !said.archive_problem.empty()) {
+        add(" may archive nothing while it leads; its status says: " + said.archive_problem);
     }
     return lacks;
 }

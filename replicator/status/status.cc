@@ -141,6 +141,14 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
     return "archiving fails: " + failing + (old.empty() ? "" : "; also, " + old);
 }
 
+// A store may be slower than each of the short programs that host an engine, or may have failed.
+std::string describe_unarchived(const Control& control) {
+    const std::optional<ArchiveReport> store = control.archive(ArchiveKind::store);
+    if (!store || store->through.value >= control->committed_lsn.load()) return "";
+    return "the last engine has ended, and the archive may lack commits; `tanist doctor` checks "
+           "that";
+}
+
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
 // writer gives the rule up. With automatic failover the voters store a smaller k.
 Json degraded_rule(const Control& control) {
@@ -462,6 +470,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     }
     add_differences(json, control, layout, role, live);
     json["notice"] = live ? control.notice() : "";
+    if (!live && role == Role::primary) add_notice(json, describe_unarchived(control));
     if (live && !control.notice(Topic::hook).empty()) json["hook_failed"] = true;
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live && control->notice_topic != Topic::restore)

@@ -273,3 +273,25 @@ def a_voter_that_is_set_to_manual_says_that_it_still_votes(lab):
     b = elect(lab, 'abc', 'durable:1')[1]
     lab.options = ('--failover', 'manual')
     lab.stop(b), lab.start(b), eventually(lambda: 'failover is not in force' in str(lab.must('status', b)))
+
+
+@case
+def a_successor_whose_archive_fails_is_named(lab):
+    create(A, 1), lab.must('init', A), pathlib.Path('file').touch(), start(lab, 'b', '--archive', 'file/archive'), lab.add(A, 'b')
+    start(lab, 'a', '--archive', 'archive'), eventually(lambda: 'may archive nothing' in str(lab.tanist('switchover', A, '--dry-run')))
+
+
+@case
+def an_engine_that_ended_before_its_upload_leaves_a_notice(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', '--archive', 'archive', '--archive-every', '1h'), lab.wait_archived(A)
+    run(A, 'INSERT INTO t VALUES(2)'), lab.connect(A).execute('SELECT tanist_position()'), lab.kill('a')
+    assert 'the archive may lack commits' in lab.must('status', A)['notice']
+    start(lab, 'a'), lab.stop('a')
+    assert not lab.must('status', A)['notice']
+
+
+@case
+def a_stop_beside_a_failing_archive_leaves_a_notice(lab):
+    create(A, 1), lab.must('init', A), pathlib.Path('file').touch(), start(lab, 'a', '--archive', 'file/archive')
+    eventually(lambda: 'archiving fails' in lab.problems(A)), lab.stop('a')
+    assert 'the archive may lack commits' in lab.must('status', A)['notice']
