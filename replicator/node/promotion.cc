@@ -87,8 +87,8 @@ void count_votes(PromotionPlan& plan, const failover::Config& config, size_t all
     plan.can_open = reached * 2 > all;
     if (reached >= plan.needed) return;
     plan.unsafe.push_back("only " + std::to_string(reached) + " of " + std::to_string(all) +
-                          " data members can be asked, which is " +
-                          (plan.can_open ? "too few" : "no majority") +
+                          (config.manual() ? " data members" : " voters") +
+                          " can be asked, which is " + (plan.can_open ? "too few" : "no majority") +
                           ": the primary may live, and others may have more of the history");
 }
 

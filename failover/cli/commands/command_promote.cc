@@ -46,7 +46,6 @@ void print_plan(const std::string& target, const Json& plan) {
     print_line("Plan: " + text(plan, "node") + " becomes the primary at " + text(plan, "end"));
     print_survey(plan);
     if (plan.contains("warning")) print_line("  WARNING: " + text(plan, "warning"));
-    print_line("  the epoch would be " + std::to_string(number(plan, "next_epoch")));
     print_line("  Applications then write to " + target +
                "; connections without the extension must be opened anew there.");
 }
