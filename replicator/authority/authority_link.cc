@@ -95,7 +95,7 @@ Result<const char*> AuthorityLink::read(failover::AuthorityAnswer& answer) {
     if (!register_) {
         return invalid(
             "this node's setting `authority` does not name the one that votes; give all nodes the "
-            "same");
+            "same, or while a voter is away, the former one");
     }
     const auto content = TANIST_TRY(register_->read());
     if (content) {

@@ -62,6 +62,11 @@ size_t data_needed(const FailoverFacts& facts) {
     return std::max<size_t>(data - k, degrades ? 1 : config.sync_k + 1u);
 }
 
+bool is_removed(const FailoverFacts& facts, const NodeKey& voter) {
+    const MemberList& list = facts.link.members();
+    return list.version != 0 && !failover::is_authority(voter) && list.node_of(voter) == nullptr;
+}
+
 // Returns why the voters that this node reaches could not replace the leader, or "".
 std::string why_irreplaceable(const FailoverFacts& facts) {
     const failover::Config& config = facts.list.config;
@@ -69,11 +74,12 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
     std::erase(others, facts.view.token->leader());
     size_t data = 0;
     bool electable = false;
-    std::string missing;
+    std::string missing, removed;
     for (const failover::Member& member : config.members) {
         if (member.node == facts.view.token->leader()) continue;
         if (std::ranges::count(others, member.node) == 0) {
             const Member& address = *facts.list.find(member.node);
+            if (is_removed(facts, member.node)) removed = address.name;
             missing += (missing.empty() ? "" : ", ") + address.name + " at " + address.endpoint;
         } else if (!member.witness) {
             ++data;
@@ -85,6 +91,8 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
     }
     const size_t needed = std::max(data_needed(facts), facts.replicas_in_use + 1);
     if (failover::is_majority(config, others) && electable && data >= needed) return "";
+    if (!removed.empty())
+        return removed + " was removed, and keeps its vote until you add a replica";
     if (!missing.empty()) {
         return "it needs " + missing +
                "; start it, let this node reach it, or add it anew if it lost its directory";
@@ -109,13 +117,21 @@ bool names_authority(const FailoverFacts& facts) {
 std::string authority_problem(const FailoverFacts& facts) {
     const std::optional<failover::AuthorityView>& view = facts.view.authority;
     std::string why = facts.authority_report.problem;
+    const Instant now = boot_now();
+    const bool knows_leader = facts.view.withholds_until <= now && now < facts.view.promise_until;
     if (!view && names_authority(facts)) {
         why = "it has no vote yet; see the notice on the primary, or run `tanist doctor`";
     } else if (view && why.empty() && view->lost) {
         why =
             "its record is gone or too old; if that lasts, check that the primary writes to the "
             "same server";
-    } else if (view && view->serves_another && facts.view.promise_until < boot_now()) {
+    } else if (view && why.empty() && knows_leader && view->record &&
+               view->record->promised > facts.view.promised) {
+        why =
+            "its record has a later epoch than this cluster, so it gives no vote; if these nodes "
+            "were restored, remove the record and restart each tanistd; if they are copies, "
+            "give them another authority";
+    } else if (view && view->serves_another && facts.view.promise_until < now) {
         why = "it votes for a node that this one does not hear; check the network between them";
     }
     const std::string place = facts.authority.substr(0, facts.authority.find('?'));
