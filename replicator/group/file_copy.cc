@@ -278,7 +278,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (was_written) known_.last_changes = {};
     const PageList suspects = TANIST_TRY(
         suspect_pages(view, pack, packed, was_written ? KnownFile{} : known_, packed.pages));
-    const bool saves = doubted_ || known_.life != packed.life;
+    const bool saves = doubted_ || known_.life != packed.life ||
+                       TANIST_TRY(is_taken_back(layout_, pack, packed, known_));
     if (suspects.size() > bytes_max / packed.page_bytes || (saves && view.bytes() > bytes_max))
         return false;
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
@@ -370,6 +371,7 @@ Status FileCopy::record_closed(const PackedFile& packed) {
 
 void FileCopy::record_state(const PackedFile& packed, const FilePlace& place) {
     known_.tag = packed.tag;
+    known_.change = packed.change;
     known_.place = place;
     known_.marked = true;
     known_.life = packed.life;
@@ -411,6 +413,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
     PackedPages source(pack, packed, std::move(pages));
     TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, Synchronous::off, Nanos(0)));
     known_.tag = packed.tag;
+    known_.change = packed.change;
     known_.marked = known_.place.stamp_counts = true;
     TANIST_TRY(record_wal());
     TANIST_TRY(record_changes(pack, packed, source.hashes()));

@@ -11,14 +11,16 @@
 namespace tanist {
 namespace {
 
-constexpr uint32_t kLedgerMagic = 0x314C'4E54;  // "TNL1"
+constexpr uint32_t kLedgerMagic = 0x324C'4E54;               // "TNL2"
+constexpr uint32_t kLedgerMagicWithoutChange = 0x314C'4E54;  // "TNL1"
 constexpr uint64_t kLedgerBytesMax = 1u << 30;
 constexpr Nanos kSaveFilesEvery = std::chrono::seconds(30);
 constexpr int kPauseAfterSave = 100;  // times its duration, because files may change in crowds
 constexpr Nanos kLogAgainAfter = 600s;
 constexpr Nanos kSaveProblemsEvery = std::chrono::milliseconds(500);
 
-// The file has: magic, boot id, then each name with these fields as u64, then hash64 of all that.
+// The file has: magic, boot id, then each name with these fields and its `change` as u64, then
+// hash64 of all that.
 template <class Known, class Visit>
 void for_each_field(Known& known, Visit visit) {
     auto& place = known.place;
@@ -81,6 +83,14 @@ Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& pac
     return pages;
 }
 
+Result<bool> is_taken_back(const Layout& layout, Pack& pack, const PackedFile& packed,
+                           const KnownFile& known) {
+    const int64_t tag = known.tag | 1;  // see tag_of_earlier_boot()
+    if (known.change == 0 || !TANIST_TRY(pack.has_dropped(packed, tag, known.change))) return false;
+    const Result<NameSet> saved = read_names(layout.saved_tags());
+    return !saved || !saved->contains(std::to_string(tag));
+}
+
 bool is_same_page(uint32_t pgno, const Bytes& one, const Bytes& other) {
     if (pgno != 1) return one == other;
     Bytes masked = one;
@@ -109,12 +119,14 @@ Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_no
     if (!bytes && bytes.error().code == Errc::io) loaded_ = bytes.error();
     if (!bytes) return;
     ByteReader in(checked_content(*bytes));
-    if (in.u32() != kLedgerMagic) return;
+    const uint32_t magic = in.u32();
+    if (magic != kLedgerMagic && magic != kLedgerMagicWithoutChange) return;
     const bool same_boot = std::ranges::equal(in.raw(16), boot_id().bytes);
     while (in.ok() && in.left() > 0) {
         KnownFile& known = files_[in.text(limits::kNameBytesMax)];
         for_each_field(known,
                        [&]<class Field>(Field& field) { field = static_cast<Field>(in.u64()); });
+        if (magic == kLedgerMagic) known.change = static_cast<int64_t>(in.u64());
         if (same_boot) continue;
         known.tag = tag_of_earlier_boot(known.tag);
         known.place.stamp_counts = false;
@@ -203,6 +215,7 @@ Status Ledger::save_files() const {
     for (const auto& [name, known] : files_) {
         out.text(name);
         for_each_field(known, [&](auto field) { out.u64(static_cast<uint64_t>(field)); });
+        out.u64(static_cast<uint64_t>(known.change));
     }
     out.checksum();
     File file = TANIST_TRY(File::open(layout_.ledger(), File::Mode::create));

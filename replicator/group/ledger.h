@@ -23,7 +23,8 @@ struct KnownFile {
     int64_t tag = 0;  // 0: nothing is known
     FilePlace place;
     bool marked = false;
-    int64_t life = 0;  // see PackedFile
+    int64_t life = 0;    // see PackedFile
+    int64_t change = 0;  // that made `tag`; 0: unknown
     // The rest is not saved.
     LastChanges last_changes{};
     // Another program has written a replica's open file, probably by a checkpoint. That costs a
@@ -45,6 +46,10 @@ Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` ex
 // size.
 Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                const KnownFile& known, uint32_t last);
+
+// True if the pack has gone back behind the known state, and no diverged copy has that state.
+Result<bool> is_taken_back(const Layout& layout, Pack& pack, const PackedFile& packed,
+                           const KnownFile& known);
 
 bool is_same_page(uint32_t pgno, const Bytes& one,
                   const Bytes& other);  // but for kChangeCountersAt

@@ -329,6 +329,14 @@ Result<std::optional<PageList>> Pack::changed_since(const PackedFile& file, int6
     return std::optional(std::move(pages));
 }
 
+Result<bool> Pack::has_dropped(PackedFile file, int64_t tag, int64_t number) {
+    for (PageList unused; file.tag != tag; unused.clear()) {
+        if (file.change <= number) return true;
+        if (!TANIST_TRY(step_back(file, unused))) break;
+    }
+    return false;
+}
+
 // The WAL may have any number of the newest pages, so the distance between the chosen ones doubles.
 // If no change is listed, the first and the last page still tell most other files from this one.
 Result<std::vector<PageHash>> Pack::hash_last_changes(const PackedFile& file) {

@@ -99,6 +99,9 @@ class Pack {
     Status read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base = nullptr);
     // The pages in which the file differs from its state `tag`. Nothing: they are not known.
     Result<std::optional<PageList>> changed_since(const PackedFile& file, int64_t tag);
+    // True if the file's history passes the change `number` without the state `tag`. The pack has
+    // then gone back. False also if the list of changes does not reach that far.
+    Result<bool> has_dropped(PackedFile file, int64_t tag, int64_t number);
     // Some of the pages that have changed last. The newest page is the last.
     Result<std::vector<PageHash>> hash_last_changes(const PackedFile& file);
     Result<int64_t> count_changes(const std::string& name);  // of those that are kept

@@ -397,7 +397,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const KnownFile before = ledger_.get(name);
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
     ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life,
-                       job.last_changes()});
+                       job.file().change, job.last_changes()});
     if (job.reads_page_1() || before.place.seen < started_) report_checksums(control_, view, name);
     if (!std::exchange(work.has_former_wal, false) && job.has_former_wal())
         report_former_wal(control_, name);

@@ -60,7 +60,8 @@ Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
             committed = boot_now();
         }
         if (TANIST_TRY(job.step(pack, view)))
-            return KnownFile{job.file().tag, view.place(), *marked, job.file().life};
+            return KnownFile{job.file().tag, view.place(), *marked, job.file().life,
+                             job.file().change};
     }
 }
 
@@ -131,15 +132,18 @@ Status extract_named(Pack& pack, const std::string& name, const Extraction& how)
 }
 
 // The files enter the folder above `unfinished` when all of them are durable.
-Status save_files(Pack& pack, uint64_t transactions, const std::string& unfinished) {
+Status save_files(const Layout& layout, Pack& pack, uint64_t transactions,
+                  const std::string& unfinished) {
     const auto names = TANIST_TRY(pack.names_changed_by(transactions));
     const auto deleted = TANIST_TRY(pack.names_deleted_by(transactions));
     if (names.empty() && deleted.empty()) return ok_status();
     const std::string folder = directory_of(unfinished);
     TANIST_TRY(make_directory(directory_of(folder)));
+    NameSet tags;
     for (const std::string& name : names) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
         TANIST_TRY(extract_named(pack, name, {path}));
+        tags.insert(std::to_string(TANIST_TRY(pack.find(name)).value_or(PackedFile{}).tag));
     }
     for (const std::string& name : deleted) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
@@ -149,7 +153,9 @@ Status save_files(Pack& pack, uint64_t transactions, const std::string& unfinish
     const std::vector<std::string> files = TANIST_TRY(list_directory(unfinished));
     for (const std::string& file : files)
         TANIST_TRY(rename_path(unfinished + "/" + file, folder + "/" + file));
-    return sync_directory(folder);
+    TANIST_TRY(sync_directory(folder));
+    static_cast<void>(write_names(layout.saved_tags(), tags));  // it only spares second copies
+    return ok_status();
 }
 
 // The pages in which one file has differed from the pack at every look.
@@ -453,7 +459,7 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t t
     const auto save = [&]() -> Status {
         const bool is_copied = TANIST_TRY(copy_complete(copy));
         const auto pack = TANIST_TRY(open_to_read(api, is_copied ? copy : layout.db));
-        return save_files(*pack, transactions, unfinished);
+        return save_files(layout, *pack, transactions, unfinished);
     };
     // A failed attempt is repeated, so it must leave no copy behind.
     const auto clean = [&] {

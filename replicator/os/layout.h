@@ -62,6 +62,7 @@
 //   problems      the files that are not up to date         group/ledger.h
 //   follows       the pack is the truth, not the files      group/unpacker.h
 //   doubted       replica: files that must be saved first   group/unpacker.h
+//   saved-tags    the states last saved as diverged         group/ledger.h
 //   differing     files that a replica found to differ      group/unpacker.h
 //   comparing     the files that are still to compare       group/comparison/
 //   behind        primary: files that still follow the pack group/unpacker.h
@@ -155,6 +156,7 @@ struct Layout {
     std::string differing() const { return directory + "/differing"; }
     std::string comparing() const { return directory + "/comparing"; }
     std::string doubted() const { return directory + "/doubted"; }
+    std::string saved_tags() const { return directory + "/saved-tags"; }
     std::string behind() const { return directory + "/behind"; }
     std::string directories() const { return directory + "/directories"; }
     std::string unsaved() const { return directory + "/unsaved"; }

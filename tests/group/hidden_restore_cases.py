@@ -257,3 +257,23 @@ def the_status_names_a_write_in_place_that_proves_no_restore(lab):
     lab.program(A, 'INSERT INTO ballast VALUES(1)'), lab.must('verify', A), write_over(A)
     eventually(lambda: 'the replicas may differ' in lab.must('status', A)['notice'])
     kill_program(lab), shows(B, 1), eventually(lambda: lab.must('status', A)['notice'] == '')
+
+
+def restore_all_but_the_state(lab):
+    """The copy of a running group has the pack, and each -wal."""
+    create(A, 1), lab.cluster(), insert(db := lab.waiting(A, 'applied:1'), 2)
+    subprocess.run('tar -C a --exclude=.group-tanist --exclude=*-shm -cf copy .', shell=True)
+    insert(db, 3), db.close(), lab.stop('b'), lab.stop('a'), subprocess.run('tar -C a -xf copy', shell=True, check=True)
+
+
+@case
+def a_replica_keeps_the_databases_that_a_restored_pack_takes_back(lab):
+    restore_all_but_the_state(lab), lab.start('a'), lab.start('b'), shows(B, 1, 2)
+    assert removed('b') == [[1, 2, 3]]
+
+
+@case
+def a_replica_keeps_them_although_the_restored_pack_has_gone_on(lab):
+    restore_all_but_the_state(lab), lab.start('a'), [lab.connect(A).execute(f'INSERT INTO t VALUES({value})').execute('SELECT tanist_position()') for value in (7, 8)]
+    lab.start('b'), shows(B, 1, 2, 7, 8)
+    assert removed('b') == [[1, 2, 3]]
