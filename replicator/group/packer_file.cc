@@ -248,6 +248,9 @@ Result<bool> Packer::catch_up(const std::string& name) {
 Status Packer::refresh(const std::string& name, Work& work) {
     if (!watch_.patterns().match(name)) return Error{Errc::not_found, name};
     if (const Status here = check_directory(directory_part(name)); !here) {
+        // The database may have left the pack under another name, together with its directory.
+        if (!TANIST_TRY(pack_->find(name)) && !path_exists(layout_.path_of(name)))
+            return Error{Errc::not_found, name};
         if (work.failing_since.ns == 0) scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
         return here;
     }

@@ -55,3 +55,17 @@ def diverged_list_of_a_mistyped_path_is_no_all_clear(lab):
 def a_move_keeps_the_folder_that_the_new_group_needs(lab):
     with_folder(lab), with_folder(lab, 'cd'), create('a/eu/x.db', 1), shows('b/eu/x.db', 1)
     lab.must('move', 'a/eu/x.db', '--to', 'c'), shows('d/eu/x.db', 1)
+
+
+@case
+def a_database_that_is_renamed_with_its_directory_leaves_no_problem_behind(lab):
+    os.mkdir('a/eu'), create('a/eu/x.db', 1), lab.must('init', 'a', '--pattern', 'eu/*.db', '--pattern', 'us/*.db'), lab.cluster()
+    os.rename('a/eu', 'a/us'), shows('b/us/x.db', 1)
+    eventually(lambda: 'eu/x.db' not in str(lab.databases('a')) and not lab.databases('a')['pending'])
+
+
+@case
+def no_backup_is_written_among_the_files_of_a_replica(lab):
+    create('a/x.db', 1), lab.cluster()
+    assert 'sets it aside' in lab.tanist('backup', 'a/x.db', 'b/y.db')['error']['message']
+    lab.must('backup', 'b/x.db', 'a/y.db'), shows('b/y.db', 1)
