@@ -27,6 +27,12 @@ bool may_have_role(const std::string& db, Role role) {
     return (!copy || !*copy) && (role == Role::unknown || node->role == role);
 }
 
+bool is_replica(const Layout& layout) {
+    const ActingAsOwner owner(layout.db);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    return node && node->role == Role::replica;
+}
+
 std::set<std::string> databases_here(Role role) {
     std::set<std::string> found;
     Result<std::vector<std::string>> names = list_directory(".");
@@ -97,6 +103,15 @@ Status enter_target(Options& options, TargetRules rules) {
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && rules.enter == Enter::node) TANIST_TRY(refuse_copy(layout, *node));
     return rules.file == FileOfGroup::taken ? ok_status() : refuse_part_of_group(layout);
+}
+
+Status refuse_file_of_replica(const std::string& out) {
+    const std::optional<GroupFile> found = find_group(Layout(out));
+    if (!found || !is_replica(found->group)) return ok_status();
+    return refused(out +
+                   " would lie among the files of a replica, which sets it aside; write it "
+                   "on the primary, or outside " +
+                   found->group.root());
 }
 
 Result<uint32_t> owner_of_copy(std::string out, std::optional<uint32_t> data_owner) {

@@ -28,6 +28,9 @@ struct TargetRules {
 // file.
 Status enter_target(Options& options, TargetRules rules);
 
+// For a database that a command is about to write.
+Status refuse_file_of_replica(const std::string& out);
+
 // Root writes a copy as the owner of its directory. Returns that user. refused: the copy would give
 // the data of `data_owner` to a third user. Nothing: the data has no owner here. Requires: root.
 Result<uint32_t> owner_of_copy(std::string out, std::optional<uint32_t> data_owner);

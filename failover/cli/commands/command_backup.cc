@@ -122,6 +122,7 @@ Status refuse_second_wal(const Layout& layout) {
 
 Exit run_backup(const Options& options) {
     TANIST_TRY(choose_user(options));
+    TANIST_TRY(refuse_file_of_replica(options.out));
     const Layout layout(options.target);
     TANIST_TRY(refuse_second_wal(layout));
     std::string warning = warning_of(layout);

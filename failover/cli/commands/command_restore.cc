@@ -213,6 +213,7 @@ Exit run_restore(const Options& options) {
     set_note_level(NoteLevel::warning);
     const OpenArchive archive = TANIST_TRY(open_source(options));
     if (options.list) return list_archive(archive, options.json);
+    if (!options.out.empty()) TANIST_TRY(refuse_file_of_replica(options.out));
     const HistorySpan* const span = TANIST_TRY(history_for(archive.histories, *target));
     std::string unchecked;
     Result<RestorePlan> plan = carry_out(options, *span, *target, unchecked);
