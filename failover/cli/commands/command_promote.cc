@@ -108,6 +108,8 @@ Json loss_in(const Json& planned) {
 // that writes, no two plans are equal. So the second question covers later commits, too.
 Status confirm(const Options& dry, const PlannedCommand& command, Json shown) {
     for (bool is_second = false;; is_second = true) {
+        const std::string impossible = text(at(shown, "plan"), "impossible");
+        if (!flag(shown, "already") && !impossible.empty()) return refused(impossible);
         if (!flag(shown, "already") && !operator_agrees())
             return refused(command.not_done + ": nobody said yes (--yes does not ask)");
         Json now = TANIST_TRY(command_node(dry, command.kind, command.patience));
