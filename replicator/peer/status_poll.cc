@@ -155,6 +155,15 @@ void read_failover(const Json& failover, PolledStatus& into) {
         into.withholds = Nanos(static_cast<int64_t>(seconds * 1e9));
 }
 
+void read_archive(const Json& json, PolledStatus& into) {
+    into.lacks_archive = flag(json, "lacks_archive");
+    into.lacks_store = flag(json, "lacks_store");
+    into.lacks_command = flag(json, "lacks_command");
+    into.archive_problem = text(at(json, "problems"), "archive");
+    const uint64_t first = number(at(json, "log"), "first");  // zero: the log is empty
+    into.log_first = Lsn(first != 0 ? first : number(at(json, "log"), "end") + 1);
+}
+
 }  // namespace
 
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
@@ -203,10 +212,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
     into.stock_connections = text(json, "stock_connections");
-    into.lacks_archive = flag(json, "lacks_archive");
-    into.lacks_store = flag(json, "lacks_store");
-    into.lacks_command = flag(json, "lacks_command");
-    into.archive_problem = text(at(json, "problems"), "archive");
+    read_archive(json, into);
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.cannot_vote = text(json, "cannot_vote");
     into.forgot_voters = flag(json, "forgot_voters");
@@ -250,18 +256,26 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
     if (said.lacks_max_lag && !max_lag.empty() && max_lag != to_string(LagBound{}))
         add(" has no max_lag, so its replicas may lag without a bound; give it this node's");
     const Json& archive = at(status, "archive");
+    const bool has_command =
+        archive.is_object() && (flag(archive, "has_command") || !archive.contains("base"));
     if (archive.is_object() &&
         (said.lacks_archive || (said.lacks_store && archive.contains("base")))) {
         add(" has no archive, so nothing is archived while it leads; give it this node's archive "
             "settings");
-    } else if (said.lacks_command && archive.is_object() &&
-               (flag(archive, "has_command") || !archive.contains("base"))) {
+    } else if (said.lacks_command && has_command) {
         add(" has no archive_command, so that command gets nothing while it leads");
     } else if (!text(archive, "failing").empty()) {
         add(" cannot archive the records from before its last sync, and archiving fails here; "
             "the archive may get a gap");
     } else if (archive.is_object() && !said.archive_problem.empty()) {
-        add(" may archive nothing while it leads; its status says: " + said.archive_problem);
+        add(" has a problem with its archive: " + said.archive_problem);
+    }
+    // The first record is a GAP, without data.
+    const uint64_t archived = std::max<uint64_t>(1, number(archive, "through"));
+    if (has_command && said.log_first.value > archived + 1) {
+        add(" lacks the records before " + std::to_string(said.log_first.value) +
+            ", and archive_command has not got them all; if it leads, archive this node's log by "
+            "hand");
     }
     return lacks;
 }

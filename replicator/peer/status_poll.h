@@ -63,11 +63,12 @@ struct PolledStatus {
     uint32_t needed = 0;              // replicas, by the connections of the last primary
     bool lacks_archive = false;       // a replica says that it would archive nothing as the primary
     bool lacks_store = false;         // the same, apart from its archive_command
-    std::string archive_problem;
-    bool lacks_command = false;  // it has no archive_command
-    bool lacks_max_lag = false;  // likewise
-    std::string cannot_vote;     // why it could not store a vote just now
-    bool forgot_voters = false;  // see Layout::forgot_voters()
+    bool lacks_command = false;       // it has no archive_command
+    bool lacks_max_lag = false;       // likewise
+    std::string archive_problem;      // as its status has it
+    Lsn log_first;                    // the first record that its log has, or will get
+    std::string cannot_vote;          // why it could not store a vote just now
+    bool forgot_voters = false;       // see Layout::forgot_voters()
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;               // epoch of the newest token that the node knows

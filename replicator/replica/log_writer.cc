@@ -291,6 +291,9 @@ Status LogWriter::sync_appended() {
     } else {
         shared_.durable_lsn.store(lsn);
         shared_.control->durable_lsn.store(lsn, std::memory_order_relaxed);
+        // Zero means an empty log to the primary, and retain() may come only in a second.
+        if (auto& first = shared_.control->log_first_lsn; first == 0)
+            first = log.stat().first.value;
     }
     to_net_.push_back(receiver_event::Durable{synced.position.lsn, of_sync});
     return ok_status();

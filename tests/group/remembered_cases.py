@@ -278,7 +278,7 @@ def a_voter_that_is_set_to_manual_says_that_it_still_votes(lab):
 @case
 def a_successor_whose_archive_fails_is_named(lab):
     create(A, 1), lab.must('init', A), pathlib.Path('file').touch(), start(lab, 'b', '--archive', 'file/archive'), lab.add(A, 'b')
-    start(lab, 'a', '--archive', 'archive'), eventually(lambda: 'may archive nothing' in str(lab.tanist('switchover', A, '--dry-run')))
+    start(lab, 'a', '--archive', 'archive'), eventually(lambda: 'has a problem with its archive' in str(lab.tanist('switchover', A, '--dry-run')))
 
 
 @case
@@ -295,3 +295,9 @@ def a_stop_beside_a_failing_archive_leaves_a_notice(lab):
     create(A, 1), lab.must('init', A), pathlib.Path('file').touch(), start(lab, 'a', '--archive', 'file/archive')
     eventually(lambda: 'archiving fails' in lab.problems(A)), lab.stop('a')
     assert 'the archive may lack commits' in lab.must('status', A)['notice']
+
+
+@case
+def a_successor_that_lacks_the_records_of_an_open_file_is_named(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', '--archive-command', 'true %p'), lab.connect(A).execute('INSERT INTO t VALUES(2)').execute('SELECT tanist_position()')
+    start(lab, 'b', '--archive-command', 'true %p'), lab.add(A, 'b'), eventually(lambda: 'by hand' in str(lab.tanist('switchover', A, '--dry-run')))
