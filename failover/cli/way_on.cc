@@ -397,7 +397,8 @@ Json way_of_primary(const Asked& primary) {
         return way("the primary is fenced", primary, "unfence", "");
     if (!primary.said.open || primary.said.unmet.empty()) return {};
     return way("too few replicas follow for " + primary.said.unmet +
-                   "; start, add or wait for one, or at the risk of losing commits with this node",
+                   "; start, add, release or wait for one, or at the risk of losing commits with "
+                   "this node",
                primary, "degrade", "");
 }
 

@@ -40,9 +40,8 @@ std::string why_config_prevents_failover(const failover::Config& config) {
     }
     if (electable < 2) {
         return "nobody can take over: only " + std::to_string(electable) +
-               " member may be the primary; run on it `tanist members allow-lead DATABASE NAME` "
-               "for "
-               "another, unless nofailover is meant";
+               " member may be the primary; add a replica without apply_delay and nofailover, or "
+               "for a member that lacks the right: tanist members allow-lead DATABASE NAME";
     }
     if (failover::protects_unlogged_commits(config)) {
         return "commits are asynchronous and max_lag_on_failover is off: an election needs all " +
