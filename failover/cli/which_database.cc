@@ -63,9 +63,13 @@ std::set<std::string> databases_served(Role role) {
 
 // If `target` is a database of a group, replaces it by the group's directory and returns its name.
 std::string name_its_group(std::string& target) {
-    if (acting_user() == 0 && !owner_of(target)) return "";  // become_owner_of() says why
-    const ActingAsOwner owner(target);
-    const std::optional<GroupFile> found = find_group(Layout(target));
+    std::string place = target;  // the database's directory may be missing
+    while (!path_exists(directory_of(place)) && place.starts_with(directory_of(place) + "/"))
+        place = directory_of(place);
+    if (acting_user() == 0 && !owner_of(place)) return "";  // become_owner_of() says why
+    const ActingAsOwner owner(place);
+    const std::optional<GroupFile> found = find_group(
+        Layout(place == target ? target : real_path(place) + target.substr(place.size())));
     if (found) target = found->group.root();
     return found ? found->name : "";
 }
