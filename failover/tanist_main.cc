@@ -164,7 +164,7 @@ void define_status(Definition& app, Options& o) {
     app.command("doctor", "Look for everything that could make replication of a database unsafe")
         .argument("database", o.target, "the database")
         .runs(run_doctor, "  tanist doctor app.db\n  tanist doctor app.db --json\n",
-              {Enter::nothing, FileOfGroup::means_all});
+              {Enter::nothing, FileOfGroup::selected});
 }
 
 // The user of a backup or a restore depends on where the copy goes.

@@ -69,3 +69,17 @@ def no_backup_is_written_among_the_files_of_a_replica(lab):
     create('a/x.db', 1), lab.cluster()
     assert 'sets it aside' in lab.tanist('backup', 'a/x.db', 'b/y.db')['error']['message']
     lab.must('backup', 'b/x.db', 'a/y.db'), shows('b/y.db', 1)
+
+
+@case
+def doctor_of_one_database_names_only_its_problems(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), pathlib.Path('a/y.db').write_text('no database' * 100)
+    failures = lambda path: [one['sentence'] for one in lab.tanist('doctor', path)['findings'] if one['level'] == 'fail']
+    eventually(lambda: 'y.db' in str(failures('a/y.db')))
+    assert not failures('a/x.db') and 'typo.db' in str(failures('a/typo.db'))
+
+
+@case
+def a_database_whose_directory_is_missing_has_a_status(lab):
+    os.mkdir('a/t'), create('a/t/x.db'), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), os.rename('a/t', 'apart')
+    eventually(lambda: 'not the directory' in lab.must('status', 'a/t/x.db')['databases']['asked']['problem'])

@@ -15,9 +15,14 @@ namespace {
 
 const char* name_of(FindingLevel level) { return name_in(std::array{"ok", "warn", "fail"}, level); }
 
-void find_group_files(const Layout& layout, Findings& findings) {
+// `only`: the one database that was asked for, or "". The group's own problems concern it, too.
+void find_group_files(const Layout& layout, const std::string& only, Findings& findings) {
+    const Result<uint64_t> bytes =
+        only.empty() ? uint64_t{0} : packed_bytes(linked_sqlite(), layout, only);
+    if (!bytes) findings.fails("database", only + ": " + bytes.error().message, "");
     std::set<std::string> said;  // all databases of a missing directory have its problem
     for (const GroupProblem& problem : read_group_problems(layout)) {
+        if (!only.empty() && problem.name != only && !problem.name.starts_with('.')) continue;
         if (!said.insert(problem.sentence).second) continue;
         findings.fails("group", problem.sentence, "remove that cause; no restart is needed");
     }
@@ -69,7 +74,7 @@ Exit run_doctor(const Options& options) {
     if (awaits_data)
         findings.fails("database", "this replica has none yet", "wait for a sync from the primary");
     find_replication(layout, findings);
-    if (has_data && layout.is_group()) find_group_files(layout, findings);
+    if (has_data && layout.is_group()) find_group_files(layout, options.only, findings);
     if (has_data) find_files(layout, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
     const size_t warnings = std::ranges::count(findings, FindingLevel::warn, &Finding::level);
