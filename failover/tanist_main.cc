@@ -309,7 +309,10 @@ void define_diverged(Definition& app, Options& o) {
         .argument("name", o.name, "as list shows it")
         .argument("out", o.out, "the database to write; must not exist")
         .option("--key-file", o.key_file, "an earlier key of encrypt_at_rest")
-        .runs(run_diverged_export, "  tanist diverged export app.db 1-104512 lost.db\n", kRules);
+        .runs(run_diverged_export,
+              "  tanist diverged export app.db 1-104512 lost.db\n"
+              "  tanist diverged export /srv/tenants acme.db lost.db\n",
+              kRules);
     diverged
         .command("drop",
                  "Delete all that is saved of the target, and so answer the primary's question")

@@ -132,14 +132,18 @@ Result<std::vector<std::string>> select_saved(const Options& options) {
     return paths;
 }
 
-Exit print_saved(const Options& options, const Json& list, const std::string& shown) {
-    const Layout layout(options.target);
-    const Json status = status_document(layout);
+bool is_list_complete(const Layout& layout, const Json& status) {
     const Epoch last = parse_position(text(status, "position")).value_or(Position()).epoch;
     const Result<Epoch> led = read_led(layout);
     const bool ends_in_own_epoch =
         text(status, "role") == "replica" && (!led || *led == last) && last != Epoch(0);
-    const bool complete = !ends_in_own_epoch && !status.contains("superseded_by");
+    return !ends_in_own_epoch && !status.contains("superseded_by");
+}
+
+Exit print_saved(const Options& options, const Json& list, const std::string& shown) {
+    const Layout layout(options.target);
+    const bool complete = is_list_complete(layout, status_document(layout));
+    const Result<Epoch> led = read_led(layout);
     const std::string doubt = !led ? "Not known: " + led.error().message
                                    : "Not known yet: this former primary has not compared its "
                                      "commits with the new one; see: "
@@ -149,12 +153,11 @@ Exit print_saved(const Options& options, const Json& list, const std::string& sh
                       complete || !list.empty() ? shown : doubt, options.json);
 }
 
-Exit list_saved_databases(const Options& options) {
+Result<Json> read_saved_databases(const Options& options) {
     const Layout layout(options.target);
     const std::vector<std::string> paths = TANIST_TRY(select_saved(options));
     const Result<Patterns> patterns = Patterns::read(layout);
     Json list = Json::array();
-    std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
     for (const std::string& path : paths) {
         const std::string file = base_name(path);
         const std::string flat = file.substr(file.find('-') + 1);
@@ -169,8 +172,17 @@ Exit list_saved_databases(const Options& options) {
         const bool deleted = saved && saved->bytes == 0;
         list.push_back(
             {{"name", name}, {"saved_unix_ns", saved_ns}, {"path", path}, {"deleted", deleted}});
-        rows.push_back({name, to_string(utc_time_of(saved_ns)),
-                        deleted ? "was deleted; the failover may have brought it back" : path});
+    }
+    return list;
+}
+
+Exit list_saved_databases(const Options& options) {
+    const Json list = TANIST_TRY(read_saved_databases(options));
+    std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
+    for (const Json& one : list) {
+        rows.push_back({one["name"], to_string(utc_time_of(one["saved_unix_ns"])),
+                        flag(one, "deleted") ? "was deleted; the failover may have brought it back"
+                                             : text(one, "path")});
     }
     const std::string none = options.only.empty() ? "No database of this node was saved."
                                                   : options.only + " was not saved on this node.";

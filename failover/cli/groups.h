@@ -15,9 +15,12 @@ void print_patterns(const Layout& layout);
 Result<Json> verify_files(const Layout& layout, const Options& options);
 // The paths of what this node has saved; with `only`, of that database.
 Result<std::vector<std::string>> select_saved(const Options& options);
-// Prints the result of `diverged list`. The list is not complete while this former primary has yet
-// to compare its commits with those of its successor.
+// False while this former primary has yet to compare its commits with those of its successor.
+bool is_list_complete(const Layout& layout, const Json& status);
+// Prints the result of `diverged list`.
 Exit print_saved(const Options& options, const Json& list, const std::string& shown);
+// The list of `diverged list --json` for a group: name, saved_unix_ns, path, deleted.
+Result<Json> read_saved_databases(const Options& options);
 Exit list_saved_databases(const Options& options);
 // As await_packer(). refused: the pack lacks commits of the databases that the message names.
 Status refuse_stale_pack(const Layout& layout);

@@ -1,4 +1,5 @@
 """What piles up in a daemon that runs for months, or whose replica is far away."""
+import shutil
 import signal
 
 from groups import *
@@ -121,3 +122,45 @@ def a_killed_drop_is_finished_by_the_next_one(lab):
         drop = lab.spawn([lab.build + '/tanist', 'diverged', 'drop', 'a', '--yes'], 'drop.log')
     eventually(lambda: os.path.exists('stop.seen')), drop.kill(), drop.wait(), lab.must('diverged', 'drop', 'a', '--yes')
     assert not glob.glob('a/.group-tanist/d*/**/log', recursive=True)
+
+
+def lose_a_row(lab):
+    create('a/x.db', 1), lab.cluster(), lab.kill('b'), run('a/x.db', 'INSERT INTO t VALUES(2); CREATE TABLE u(v)'), lab.must('fence', 'a'), lab.stop('a')
+    lab.start('b'), lab.fail_over(), lab.start('a'), shows('a/x.db', 1), lab.streams('b')
+
+
+@case
+def the_export_of_a_saved_database_has_the_rows_that_differ(lab):
+    lose_a_row(lab), (saved := os.listdir('a/.group-tanist/diverged/files')), lab.must('diverged', 'export', 'a', 'x.db', 'out')
+    with stock('out') as out:
+        assert out.execute('SELECT tbl, kind, here, doubted FROM tanist_row').fetchall() == [('t', 'only here', 2, 0)]
+        assert out.execute('SELECT name, now FROM tanist_schema').fetchall() == [('u', None)]
+    assert os.listdir('a/.group-tanist/diverged/files') == saved and not removed('a')
+
+
+@case
+def the_export_of_a_saved_database_has_a_change_at_the_end_of_a_long_row(lab):
+    create('a/x.db'), run('a/x.db', "INSERT INTO t VALUES(printf('%20000s', 'a'))"), lab.cluster(), lab.kill('b')
+    run('a/x.db', "UPDATE t SET v = printf('%20000s', 'b')"), lab.must('fence', 'a'), lab.stop('a'), lab.start('b'), lab.fail_over()
+    lab.start('a'), become_equal('b', 'a'), lab.streams('b'), lab.must('diverged', 'export', 'a', 'x.db', 'out')
+    with stock('out') as out:
+        assert out.execute('SELECT trim(here), trim(now) FROM tanist_row').fetchall() == [('b', 'a')]
+
+
+@case
+def no_export_is_written_among_the_files_of_a_replica(lab):
+    lose_a_row(lab)
+    assert 'sets it aside' in lab.tanist('diverged', 'export', 'a', 'x.db', 'a/lost.db')['error']['message']
+
+
+@case
+def the_export_of_a_database_that_was_saved_twice_needs_a_path(lab):
+    lose_a_row(lab), shutil.copy(path := lab.must('diverged', 'list', 'a')['diverged'][0]['path'], 'a/.group-tanist/diverged/files/1-x.db')
+    assert 'more than once' in lab.tanist('diverged', 'export', 'a', 'x.db', 'out')['error']['message']
+    lab.must('diverged', 'export', 'a', path, 'out')
+
+
+@case
+def the_export_of_a_database_that_the_primary_lacks_names_its_copy(lab):
+    lose_two_databases(lab), lab.start('a'), lab.streams('b')
+    eventually(lambda: 'all of its copy is missing' in str(lab.tanist('diverged', 'export', 'a', 'x.db', 'out')))

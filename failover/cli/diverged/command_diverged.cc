@@ -5,10 +5,12 @@
 
 #include "failover/cli/diverged/diverged_export.h"
 #include "failover/cli/groups.h"
+#include "failover/cli/which_database.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/diverged.h"
 #include "replicator/config/toml_text.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
@@ -18,6 +20,12 @@
 
 namespace tanist {
 namespace {
+
+constexpr const char* kAboutExport =
+    "tanist_row has each value that differs, as it was here and as it is now. tanist_page has the "
+    "same, page by page; in_rows = 0: only there. tanist_schema has the definitions that differ.\n"
+    "Check each row before you apply it: the primary may have changed it since, or given its rowid "
+    "to another row.";
 
 // A field that the file lacks keeps its value here. The others are not shown.
 Result<Json> read_facts(const std::string& path, const std::string& name) {
@@ -85,16 +93,55 @@ std::string say_doubts(const Json& facts) {
 
 Result<Json> find(const Options& options) {
     if (Layout(options.target).is_group())
-        return invalid(
-            "a group saves whole databases, which SQLite and sqldiff read; see: tanist diverged "
-            "list " +
-            shell_word(options.target));
+        return invalid("a group saves whole databases, and no commits; see: tanist diverged list " +
+                       shell_word(options.target));
     std::vector<Json> all = TANIST_TRY(read_diverged(Layout(options.target)));
     for (const Json& facts : all) {
         if (facts["name"] == options.name) return facts;
     }
     return Error{Errc::not_found, "nothing is saved under the name " + options.name +
                                       "; see: tanist diverged list " + shell_word(options.target)};
+}
+
+// A copy is named by its database, or by its path if the database was saved more than once.
+Result<Json> find_saved_database(const Options& options) {
+    std::vector<Json> found;
+    for (const Json& one : TANIST_TRY(read_saved_databases(options))) {
+        const bool is_named = one["name"] == options.name || one["path"] == real_path(options.name);
+        if (is_named && !flag(one, "deleted")) found.push_back(one);
+    }
+    if (found.size() == 1) return found[0];
+    const std::string list = "; see: tanist diverged list " + shell_word(options.target);
+    if (found.empty())
+        return Error{Errc::not_found, "nothing is saved under the name " + options.name + list};
+    return invalid(options.name + " was saved more than once, so name the path of one copy" + list);
+}
+
+// Until the unpacker has replaced a file, that file has the commits itself.
+Status refuse_unreplaced_file(const Layout& layout, const std::string& name) {
+    const Json status = status_document(layout);
+    if (is_list_complete(layout, status) && status.value("data", "whole") == "whole" &&
+        TANIST_TRY(compare_files(linked_sqlite(), layout, name)).differing.empty())
+        return ok_status();
+    return refused(layout.path_of(name) +
+                   " does not have its primary's data yet, so the export would miss rows; repeat "
+                   "it after the sync, and drop nothing before");
+}
+
+Exit export_of_group(const Options& options) {
+    const Layout layout(options.target);
+    Json saved = TANIST_TRY(find_saved_database(options));
+    const std::string copy = saved["path"], database = layout.path_of(saved["name"]);
+    if (!TANIST_TRY(is_there(database)))
+        return refused(database + " does not exist, so all of its copy is missing there: " + copy);
+    TANIST_TRY(refuse_unreplaced_file(layout, saved["name"]));
+    Status exported = export_saved_database(copy, database, options.out);
+    if (!exported && exported.error().code == Errc::invalid)
+        return invalid(copy + " and " + database +
+                       " differ in page size or journal mode; compare them with sqldiff");
+    TANIST_TRY(exported);
+    saved["out"] = options.out;
+    return print_done(saved, options.out + ": " + kAboutExport, options.json);
 }
 
 // The tails of earlier epochs than the node's data. The daemon may still need the others: they tell
@@ -219,20 +266,17 @@ Exit run_diverged_drop(const Options& options) {
 }
 
 Exit run_diverged_export(const Options& options) {
-    Json facts = TANIST_TRY(find(options));
     if (path_exists(options.out))
         return invalid(options.out + " exists already; name another file");
+    TANIST_TRY(refuse_file_of_replica(options.out));
+    if (Layout(options.target).is_group()) return export_of_group(options);
+    Json facts = TANIST_TRY(find(options));
     TANIST_TRY(
         export_diverged(Layout(options.target), tail_of(options), options.key_file, options.out));
     facts["out"] = options.out;
     return print_done(
         facts,
-        options.out +
-            ": tables tanist_commit (what was discarded), tanist_row (each value that "
-            "differs, as it was here and as it is now) and tanist_page (the same, page by "
-            "page; in_rows = 0: only there). tanist_schema has the definitions that differ.\n"
-            "Check each row before you apply it: the primary may have changed it since, or given "
-            "its rowid to another row." +
+        options.out + ": tanist_commit lists what was discarded. " + kAboutExport +
             say_doubts(facts) +
             (facts["database"] == "not needed" ? ""
                                                : "\nThose changes may have undone earlier commits; "

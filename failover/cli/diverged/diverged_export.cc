@@ -6,6 +6,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/base/bytes.h"
 #include "replicator/config/node_file.h"
+#include "replicator/group/ledger.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/file.h"
@@ -113,32 +114,39 @@ class TwoHistories {
   public:
     // A page that cannot be read counts as absent, so the rows are wrong. `reads` gets that error.
     TwoHistories(const SavedPages& tail, SavedPages context, PageReader& present, Status& reads)
-        : tail_(tail), context_(std::move(context)), present_(present), reads_(reads) {}
+        : tail_(&tail), context_(std::move(context)), present_(present), reads_(reads) {}
+    TwoHistories(PageReader& whole, PageReader& present, Status& reads)
+        : whole_(&whole), present_(present), reads_(reads) {}
 
-    bool has_context() const { return !context_.last.empty(); }
+    bool has_context() const { return whole_ != nullptr || !context_.last.empty(); }
+    uint32_t whole_pages() const { return whole_ != nullptr ? whole_->db_pages() : 0; }
     bool is_saved(uint32_t pgno) const {
-        return tail_.last.contains(pgno) || context_.last.contains(pgno);
+        return whole_ != nullptr || tail_->last.contains(pgno) || context_.last.contains(pgno);
     }
-    std::optional<Bytes> now(uint32_t pgno) const {
-        if (pgno == 0 || pgno > present_.db_pages()) return std::nullopt;
-        Bytes page(present_.page_bytes());
-        const Status read = present_.read(pgno, page);
-        return if_read(read ? Result<Bytes>(std::move(page)) : read.error());
-    }
+    std::optional<Bytes> now(uint32_t pgno) const { return page_of(present_, pgno); }
     // A page that was not saved is read from the present database.
     std::optional<Bytes> here(uint32_t pgno) const {
-        if (tail_.last.contains(pgno)) return if_read(tail_.image(pgno));
+        if (whole_ != nullptr) return page_of(*whole_, pgno);
+        if (tail_->last.contains(pgno)) return if_read(tail_->image(pgno));
         return context_.last.contains(pgno) ? if_read(context_.image(pgno)) : now(pgno);
     }
 
   private:
+    std::optional<Bytes> page_of(PageReader& database, uint32_t pgno) const {
+        if (pgno == 0 || pgno > database.db_pages()) return std::nullopt;
+        Bytes page(database.page_bytes());
+        const Status read = database.read(pgno, page);
+        return if_read(read ? Result<Bytes>(std::move(page)) : read.error());
+    }
     std::optional<Bytes> if_read(Result<Bytes> page) const {
         if (page) return std::move(*page);
         reads_ = page.error();
         return std::nullopt;
     }
 
-    const SavedPages& tail_;
+    // Either a tail with its context was saved, or the whole database.
+    const SavedPages* tail_ = nullptr;
+    PageReader* whole_ = nullptr;
     const SavedPages context_;
     PageReader& present_;
     Status& reads_;
@@ -247,6 +255,8 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
     const uint32_t usable = usable_bytes_of(*first);
     std::set<uint32_t> changed;
     for (const auto& [pgno, image] : last) changed.insert(pgno);
+    // An equal leaf may have been freed since, or may lead to other overflow pages.
+    for (uint32_t pgno = 1; pgno <= pages.whole_pages(); ++pgno) changed.insert(pgno);
     RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, usable);
     const RowSide now = side_of([&](uint32_t pgno) { return pages.now(pgno); }, usable);
     here.is_saved = [&](uint32_t pgno) { return pages.is_saved(pgno); };
@@ -316,21 +326,30 @@ Status refuse_before_sync(const Layout& layout, Log& tail) {
                    "it after the sync, and drop nothing before");
 }
 
-}  // namespace
+// One state of a database. The daemon applies meanwhile, and may move rows between pages.
+struct Snapshot {
+    std::unique_ptr<SqliteHandle> handle;
+    PageReader pages;
+};
 
-Status export_diverged(const Layout& layout, const std::string& directory,
-                       const std::string& key_file, const std::string& path) {
-    SavedPages tail;
-    TANIST_TRY(tail.open(directory + "/log", key_file));
-    TANIST_TRY(refuse_before_sync(layout, *tail.log));
-    std::unique_ptr<SqliteHandle> database =
-        TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {.leaves_wal_as_found = true}));
-    PageReader present = TANIST_TRY(PageReader::open(*database));
-    // The daemon applies meanwhile, and may move rows between pages.
-    TANIST_TRY(database->run("BEGIN"));
-    TANIST_TRY(database->run("PRAGMA schema_version"));
-    TANIST_TRY(present.freeze());
-    // A half export would look as if no row differed.
+Result<Snapshot> open_snapshot(const std::string& path) {
+    auto handle =
+        TANIST_TRY(SqliteHandle::open(linked_sqlite(), path, {.leaves_wal_as_found = true}));
+    PageReader pages = TANIST_TRY(PageReader::open(*handle));
+    TANIST_TRY(handle->run("BEGIN"));
+    TANIST_TRY(handle->run("PRAGMA schema_version"));
+    TANIST_TRY(pages.freeze());
+    return Snapshot{std::move(handle), std::move(pages)};
+}
+
+Status write_differences(SqliteHandle& out, const TwoHistories& pages, const LastImages& changed) {
+    std::set<uint32_t> understood;
+    TANIST_TRY(write_rows(out, pages, changed, understood));
+    return write_pages(out, pages, changed, understood);
+}
+
+// A half export would look as if no row differed.
+Status write_export(const std::string& path, const std::function<Status(SqliteHandle&)>& fill) {
     const std::unique_ptr<UnfinishedFile> file = TANIST_TRY(UnfinishedFile::create(path));
     std::unique_ptr<SqliteHandle> out = TANIST_TRY(
         SqliteHandle::open(linked_sqlite(), file->file().path(),
@@ -339,20 +358,51 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(out->run("PRAGMA journal_mode=OFF"));
     TANIST_TRY(out->run(kSchema));
     TANIST_TRY(out->run("BEGIN"));
-    Status reads = ok_status();
-    const TwoHistories pages(tail, read_context(directory + "/context", key_file), present, reads);
-    const auto at_gap = [&](const LastImages& changed, Lsn lsn) {
-        return write_earlier(*out, pages, {tail, {}, present, reads}, changed, lsn);
-    };
-    TANIST_TRY(write_commits(*out, *tail.log, tail.last, at_gap));
-    std::set<uint32_t> understood;
-    TANIST_TRY(write_rows(*out, pages, tail.last, understood));
-    TANIST_TRY(write_pages(*out, pages, tail.last, understood));
-    TANIST_TRY(reads);
-    TANIST_TRY(out->run(kDropRepeated));
+    TANIST_TRY(fill(*out));
     TANIST_TRY(out->run("COMMIT"));
     out.reset();
     return file->finish();
+}
+
+}  // namespace
+
+Status export_diverged(const Layout& layout, const std::string& directory,
+                       const std::string& key_file, const std::string& path) {
+    SavedPages tail;
+    TANIST_TRY(tail.open(directory + "/log", key_file));
+    TANIST_TRY(refuse_before_sync(layout, *tail.log));
+    Snapshot present = TANIST_TRY(open_snapshot(layout.db));
+    Status reads = ok_status();
+    const TwoHistories pages(tail, read_context(directory + "/context", key_file), present.pages,
+                             reads);
+    return write_export(path, [&](SqliteHandle& out) -> Status {
+        const auto at_gap = [&](const LastImages& changed, Lsn lsn) {
+            return write_earlier(out, pages, {tail, {}, present.pages, reads}, changed, lsn);
+        };
+        TANIST_TRY(write_commits(out, *tail.log, tail.last, at_gap));
+        TANIST_TRY(write_differences(out, pages, tail.last));
+        TANIST_TRY(reads);
+        return out.run(kDropRepeated);
+    });
+}
+
+Status export_saved_database(const std::string& saved, const std::string& database,
+                             const std::string& path) {
+    Snapshot here = TANIST_TRY(open_snapshot(saved));
+    Snapshot now = TANIST_TRY(open_snapshot(database));
+    if (here.pages.page_bytes() != now.pages.page_bytes())
+        return invalid(database + " has another page size now");
+    Status reads = ok_status();
+    const TwoHistories pages(here.pages, now.pages, reads);
+    LastImages changed;
+    for (uint32_t pgno = 1; pgno <= here.pages.db_pages() && reads; ++pgno) {
+        const std::optional<Bytes> former = pages.here(pgno), present = pages.now(pgno);
+        if (!former || !present || !is_same_page(pgno, *former, *present)) changed[pgno];
+    }
+    return write_export(path, [&](SqliteHandle& out) -> Status {
+        TANIST_TRY(write_differences(out, pages, changed));
+        return reads;
+    });
 }
 
 }  // namespace tanist

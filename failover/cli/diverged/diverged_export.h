@@ -12,5 +12,9 @@ namespace tanist {
 // the present content of those pages. An empty `key_file` means the node's own key.
 Status export_diverged(const Layout& layout, const std::string& directory,
                        const std::string& key_file, const std::string& path);
+// The same for a group: writes what differs between the copy `saved` and the present `database`.
+// The export has no commits. invalid: a file is not in WAL mode, or their page sizes differ.
+Status export_saved_database(const std::string& saved, const std::string& database,
+                             const std::string& path);
 
 }  // namespace tanist
