@@ -9,7 +9,8 @@ namespace tanist {
 namespace {
 
 constexpr uint64_t kPublishWritten = 1u << 20;  // of a large record, between two reports
-// A batch larger than this means heavy load. The next batch then starts only after kPauseUnderLoad.
+// A batch larger than this means heavy load. The next sync then begins kPauseUnderLoad after the
+// beginning of the last one. A slow sync has gathered its successor's batch already.
 constexpr uint64_t kLargeBatchBytes = 256u << 10;
 constexpr Nanos kPauseUnderLoad = 8ms;
 constexpr uint64_t kRecordsBehind = 2048;  // about as many as the credit allows
@@ -94,7 +95,7 @@ void LogWriter::pause_under_load() {
     Nanos left{0};
     {
         const std::lock_guard lock(working_);
-        if (batch_bytes_ >= kLargeBatchBytes) left = kPauseUnderLoad - (boot_now() - synced_);
+        if (batch_bytes_ >= kLargeBatchBytes) left = kPauseUnderLoad - (boot_now() - sync_began_);
     }
     if (left <= Nanos(0) || shared_.to_store.closed()) return;
     pause_for(left);
@@ -280,9 +281,9 @@ Status LogWriter::sync_appended() {
     TANIST_TRY(log.publish());
     auto synced = TANIST_TRY(log.sync());
     appended_ = false;
-    synced_ = boot_now();
-    sync_took_ = synced_ - begun;
-    if (sync_took_ > kSlowSync) shared_.slow_sync_at.store(synced_);
+    sync_began_ = begun;
+    sync_took_ = boot_now() - begun;
+    if (sync_took_ > kSlowSync) shared_.slow_sync_at.store(begun + sync_took_);
     batch_bytes_ = std::exchange(unsynced_bytes_, 0);
     const uint64_t lsn = synced.position.lsn.value;
     const bool of_sync = shared_.sync_log != nullptr;

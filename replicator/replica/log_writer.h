@@ -80,7 +80,7 @@ class LogWriter {
     uint64_t unsynced_bytes_ = 0;  // of the records appended since the last sync
     uint64_t batch_bytes_ = 0;     // of the records that the last sync covered
     RunDecoder runs_;              // of the present session
-    Instant synced_{0};
+    Instant sync_began_{0};
     RateLimit retention_{500ms};
     uint64_t bytes_since_retention_ = 0;
     Status room_ = ok_status();             // an error refuses the next record
