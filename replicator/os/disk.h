@@ -21,6 +21,8 @@ Result<std::string> subvolume_of(const std::string& directory);
 void overwrite_in_place(const File& empty);
 // Extended attributes, xattr(7). If the file system keeps none, nothing is set and "" is read.
 void set_attribute(int fd, const char* name, const std::string& value);
+// The same without a descriptor, whose close would drop SQLite's locks.
+void set_attribute(const std::string& path, const char* name, const std::string& value);
 Result<std::string> read_attribute(const std::string& path, const char* name);
 
 // Reads without waiting for the data, by RWF_NOWAIT of preadv2(2). `out` is complete only with

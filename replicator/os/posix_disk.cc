@@ -87,6 +87,10 @@ void set_attribute(int fd, const char* name, const std::string& value) {
     ::fsetxattr(fd, name, value.data(), value.size(), 0);
 }
 
+void set_attribute(const std::string& path, const char* name, const std::string& value) {
+    ::setxattr(path.c_str(), name, value.data(), value.size(), 0);
+}
+
 Result<std::string> read_attribute(const std::string& path, const char* name) {
     char value[256];
     const ssize_t bytes = ::getxattr(path.c_str(), name, value, sizeof value);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replicator/apply/wal_writer.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -133,6 +134,11 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     if (!database && means_damaged_file(database.error())) return begin_anew("is damaged");
     if (!database) return std::move(database).error();
     if (!(*database)->switched_from().empty()) return begin_anew(kNotOurs);  // maybe a backup
+    const Lsn known = std::max(last.target.position.lsn, shared_.log->end().position.lsn);
+    if (TANIST_TRY(read_durable_mark(shared_.layout.db)) > known) {
+        if (shared_.layout.is_group()) TANIST_TRY(doubt_files(shared_.layout));
+        return begin_anew("is newer than " + shared_.layout.directory);
+    }
     const bool was_written = outside_.found_at_start(**database, last.done.position.lsn);
     const bool same_boot = last.boot == boot_id();
     const Lsn through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn;
