@@ -15,6 +15,7 @@ namespace tanist {
 namespace {
 
 constexpr const char* kRestoredAttribute = "user.tanist.restored";
+constexpr const char* kEndAttribute = "user.tanist.restored-end";
 constexpr size_t kMarkBytesMax = 128;
 constexpr Lsn kRecordsOfStart(1);  // a start without a commit archives only its GAP
 
@@ -287,6 +288,13 @@ void mark_restored(const File& file, GroupId history) {
     set_attribute(file.fd(), kRestoredAttribute, mark_text(file.path(), history));
 }
 
+void mark_restored_end(const std::string& path, const RestoredMark& mark) {
+    const std::string text =
+        mark.history.is_zero() ? "" : to_string(mark.history) + " " + to_string(mark.end);
+    if (const Result<std::string> now = read_attribute(path, kEndAttribute); !now || *now != text)
+        set_attribute(path, kEndAttribute, text);
+}
+
 Status mark_restored_group(const std::string& directory) {
     const GroupId history = TANIST_TRY(read_restored_mark(directory + Layout::kPack)).history;
     if (history.is_zero()) return ok_status();
@@ -308,8 +316,10 @@ Result<RestoredMark> read_restored_mark(const std::string& path) {
     if (!history) return RestoredMark{};
     const FileStat wal = TANIST_TRY(stat_if_there(path + "-wal"));
     const std::string before_end = to_string(*history) + " ";
+    const std::string with_end =
+        kept.empty() ? TANIST_TRY(read_attribute(path, kEndAttribute)) : kept;
     const auto end =
-        parse_position(kept.starts_with(before_end) ? kept.substr(before_end.size()) : "");
+        parse_position(with_end.starts_with(before_end) ? with_end.substr(before_end.size()) : "");
     return RestoredMark{*history, text == mark_text(path, *history) && wal.bytes == 0,
                         end.value_or(Position{})};
 }

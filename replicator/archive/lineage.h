@@ -67,6 +67,9 @@ struct RestoredMark {
     Position end = {};       // of that history, if restore_if_missing made the file; else zero
 };
 void mark_restored(const File& file, GroupId history);
+// A restored replica begins a new cluster only without its directory, so its file keeps the end.
+// A sync outdates that end, and removes it with an empty `mark`.
+void mark_restored_end(const std::string& path, const RestoredMark& mark);
 // A restored group keeps no pack. So this copies the mark of its pack to Patterns::kOfCopy.
 Status mark_restored_group(const std::string& directory);
 Result<RestoredMark> read_restored_mark(const std::string& path);

@@ -174,10 +174,11 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
     const std::string command =
         "tanist restore '" + span.history.where() + "' " + layout.argument();
     // A group is restored to a new directory.
-    const std::string by_hand = !layout.is_group()
-                                    ? command
-                                    : "move the directory away, and run: " + command +
-                                          " && tanist init " + layout.argument();
+    const std::string by_hand =
+        !layout.is_group()
+            ? command
+            : "save the settings and the log key, move the directory away, and run: " + command +
+                  " && tanist init " + layout.argument();
     const auto members = TANIST_TRY(read_other_members(layout));
     if (!settings.replicas.empty() || !members.empty()) {
         return refused(
@@ -317,7 +318,10 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
         return replace_file(layout.restored(), view_of(to_string(history.group())));
     };
     const RestorePlan plan = TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));
-    if (whom == RestoreFor::replica) return Missing::restored;
+    if (whom == RestoreFor::replica) {
+        mark_restored_end(layout.db, {.history = history.group(), .end = plan.target});
+        return Missing::restored;
+    }
     for (const std::string& remark : plan.remarks)
         note(NoteLevel::warning, "the archive has records that were not restored",
              {{"remark", remark}});

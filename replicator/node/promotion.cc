@@ -202,6 +202,14 @@ std::string await_writable(const Site& site, const OperatorCommand& asked) {
     }
 }
 
+// Such a node may have been filled from an archive.
+std::string never_had_primary(const Layout& layout) {
+    const std::string why = layout.db + " has never had a primary, so there is nothing to promote";
+    if (is_missing_or_empty(layout.db)) return why;
+    return why + "; to begin a new cluster with its data, stop its tanistd, remove " +
+           layout.directory + " and run: tanist init " + layout.argument();
+}
+
 // Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a
 // promotion over a member that has more of the history.
 std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked, bool automatic) {
@@ -407,10 +415,8 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
                           "--release " +
                           site_.layout.argument();
     }
-    if (role_.replica() && role_.file().cluster.is_zero()) {
-        plan.impossible =
-            site_.layout.db + " has never had a primary, so there is nothing to promote";
-    }
+    if (role_.replica() && role_.file().cluster.is_zero())
+        plan.impossible = never_had_primary(site_.layout);
     if (elections_.list().binds(elections_.self()) &&
         !elections_.list().may_lead(elections_.self()))
         plan.impossible = kMayNotLead;

@@ -1,6 +1,7 @@
 // The apply thread's part of a delta sync, and of a comparison with the primary.
 #include <utility>
 
+#include "replicator/archive/lineage.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
@@ -234,6 +235,7 @@ void ApplyLoop::try_install() {
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
     if (const Status ours = refuse_foreign_database(); !ours) return sync_failed(ours.error());
+    mark_restored_end(shared_.layout.db, {});
     save_former_state();
     if (stop_sync_if_held()) {  // the copy may have taken minutes
         saved_at_.reset();      // and may expire before the release
