@@ -398,9 +398,16 @@ Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout)
     // The pack may have the only copy of the patterns.
     const Patterns patterns = TANIST_TRY(patterns_in(api, layout.db));
     TANIST_TRY(write_patterns_of_copy(patterns, layout.root()));
-    const auto exists = [&](const std::string& name) { return path_exists(layout.path_of(name)); };
+    const auto exists = [&](const std::string& name) {
+        return !is_missing_or_empty(layout.path_of(name));
+    };
     if (std::ranges::none_of(*names, exists)) {
         TANIST_TRY(refuse_wals(layout));
+        // A program's open leaves an empty file.
+        for (const std::string& name : *names) {
+            TANIST_TRY(check_name(name));
+            TANIST_TRY(remove_path(layout.path_of(name)));
+        }
         TANIST_TRY(extract_all(api, layout.db, layout.root(), ""));
         return ok_status();
     }
@@ -449,7 +456,7 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     TANIST_TRY(refuse_wals(layout));
     TANIST_TRY(replace_file(layout.restoring(), {}));
     TANIST_TRY(extract_all(api, pack, layout.root(), ""));
-    return ok_status();
+    return write_names(layout.directories(), TANIST_TRY(identify_directories(layout, *patterns)));
 }
 
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions,

@@ -274,3 +274,31 @@ def a_base_without_log_files_is_restored_by_its_position(lab):
     set_up(lab), lab.stop('a'), [shutil.rmtree(path) for path in glob.glob('archive/*/log')]
     advice = re.search(r'(--to-position) (\d+:\d+)', lab.tanist('restore', 'archive', 'out')['error']['message'])
     lab.must('restore', 'archive', 'out', *advice.groups())
+
+
+@case
+def a_restored_replica_that_begins_a_cluster_names_the_commits_after_its_restore(lab):
+    set_up(lab), commit(lab, 'a', 1), os.mkdir('b'), lab.serve('b', '--db', 'b/x.db', *filling(lab)), commit(lab, 'a', 2)
+    assert 'tanist init' in lab.tanist('promote', 'b/x.db', '--yes')['error']['message']
+    lose(lab, 'a'), lab.stop('b'), shutil.rmtree('b/x.db-tanist'), os.rename('b', 'a'), lab.must('init', 'a/x.db')
+    start(lab, 'a'), has_problem(lab, 'a', 'archived after its restore')
+
+
+def lose_archived_group(lab):
+    os.mkdir('a/t'), create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db')
+    lab.serve('a', '--db', 'a/', *filling(lab)), lab.wait_archived('a'), lab.stop('a')
+    subprocess.run('rm -r a/t a/.group a/.group-wal a/.group-shm', shell=True, capture_output=True)
+
+
+@case
+def a_filled_group_trusts_the_directories_that_it_has_made(lab):
+    lose_archived_group(lab), lab.serve('a', '--db', 'a/', *filling(lab)), insert(db := lab.connect('a/t/x.db'), 2)
+    db.execute('SELECT tanist_position()'), lab.wait_archived('a')
+    assert restored(lab, '--database', 't/x.db') == [1, 2]
+
+
+@case
+def an_empty_file_does_not_keep_a_restored_replica_from_beginning_a_group(lab):
+    lose_archived_group(lab), shutil.rmtree('a'), os.mkdir('a'), lab.serve('a', '--db', 'a/', *filling(lab)), lab.stop('a')
+    os.makedirs('a/t', exist_ok=True), pathlib.Path('a/t/x.db').touch(), shutil.rmtree('a/.group-tanist'), lab.must('init', 'a')
+    assert values('a/t/x.db') == [1]
