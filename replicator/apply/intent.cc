@@ -1,13 +1,16 @@
 #include "replicator/apply/intent.h"
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
+#include "replicator/os/disk.h"
 #include "replicator/os/event.h"
 
 namespace tanist {
 namespace {
 
+constexpr const char* kDurableAttribute = "user.tanist.durable";
 constexpr uint32_t kIntentMagic = 0x4E49'4E54;  // "TNIN"
 constexpr uint16_t kIntentVersion = 1;
 constexpr uint16_t kIntentSyncing = 1;
@@ -123,7 +126,21 @@ void IntentFile::set_database(const std::string& db_path, uint64_t inode) {
     db_path_ = db_path;
 }
 
+Result<Lsn> read_durable_mark(const std::string& db_path) {
+    std::istringstream mark(TANIST_TRY(read_attribute(db_path, kDurableAttribute)));
+    uint64_t lsn = 0;
+    int64_t modified_ns = 0;
+    mark >> lsn >> modified_ns;
+    return Lsn(mark && modified_ns == TANIST_TRY(stat_if_there(db_path)).modified_ns ? lsn : 0);
+}
+
 Status IntentFile::write_at_rest(const Intent& intent, bool durable) {
+    // The mark changes the inode's time, so it comes first.
+    if (const Result<FileStat> file = stat_path(db_path_)) {
+        set_attribute(db_path_, kDurableAttribute,
+                      std::to_string(intent.durable.position.lsn.value) + " " +
+                          std::to_string(file->modified_ns));
+    }
     const Result<FileStat> written = stat_path(db_path_);
     // The wait is bounded, because the clock may have been set back. The next start then syncs.
     for (int i = 0; i < kFileClockTicksMost; ++i) {

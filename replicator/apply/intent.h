@@ -15,6 +15,9 @@
 // A replica that lags on purpose must not apply the whole log because of a power failure. While
 // bounded() is set, each target is therefore durable before its commit begins, and the database is
 // never beyond it.
+//
+// A database at rest has `durable` and its own time of modification in an extended attribute. If
+// only the intent and the log are restored, that mark shows their age. The pages may not show it.
 #pragma once
 
 #include <optional>
@@ -85,6 +88,8 @@ class IntentFile {
     uint64_t writes_[2] = {0, 0};  // without and with fsync; select the next slot of each pair
 };
 
+// The LSN of the database's mark. Zero: it has none, or the file was written since.
+Result<Lsn> read_durable_mark(const std::string& db_path);
 // IntentFile::open() and read().
 Result<std::optional<Intent>> read_intent(const std::string& path);
 // Creates and syncs nothing, so a power cut may take this intent back. Nothing: also after an

@@ -120,8 +120,10 @@ Status Replica::State::check_log() {
     const std::optional<Intent> last = TANIST_TRY(read_intent(shared.layout.intent()));
     const LogPoint end = shared.log->end();
     const Lsn lsn = end.position.lsn;
-    const bool is_short = Lsn(shared.control->durable_lsn.load()) > lsn ||
-                          (last && (lsn == Lsn(0) || last->done.position.lsn > lsn));
+    const bool is_short =
+        Lsn(shared.control->durable_lsn.load()) > lsn ||
+        (last && !last->syncing && TANIST_TRY(read_durable_mark(shared.layout.db)) > lsn) ||
+        (last && (lsn == Lsn(0) || last->done.position.lsn > lsn));
     if (!is_short || is_saved_after(shared.layout, end)) return ok_status();
     return shared.host->suspect_log();
 }
