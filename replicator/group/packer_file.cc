@@ -96,6 +96,12 @@ Result<bool> is_beside_former_wal(const std::string& path, const FilePlace& know
     return header && header->salt == known.wal.salt;
 }
 
+// Only a daemon sets the mark. If this node has not, the file is a copy of a replica's.
+Result<bool> has_foreign_mark(FileView& view, const KnownFile& known) {
+    if (known.tag == 0 || known.marked) return false;
+    return TANIST_TRY(view.is_marked()) && !TANIST_TRY(view.successor());
+}
+
 void report_former_wal(Control& control, const std::string& name) {
     const std::string sentence = name +
                                  " was replaced beside its former -wal; if SQLite joins both, the "
@@ -381,6 +387,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         remember_loss(work, *job);
         work.overwritten |= job->is_overwritten();
     }
+    if (job->reads_page_1() && TANIST_TRY(has_foreign_mark(view, known))) job->take_for_other();
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
     if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
         job->take_for_other();
@@ -578,6 +585,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
             code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
         return is_database ? viewed : ok_status();
     }
+    if (!marked && TANIST_TRY(has_foreign_mark(view, known))) overwritten_.insert(name);
     const bool is_marked = TANIST_TRY(view.is_marked());
     if (is_marked != marked && !TANIST_TRY(view.successor()))
         TANIST_TRY(view.set_mark(marked, known.place));

@@ -277,3 +277,22 @@ def a_replica_keeps_them_although_the_restored_pack_has_gone_on(lab):
     restore_all_but_the_state(lab), lab.start('a'), [lab.connect(A).execute(f'INSERT INTO t VALUES({value})').execute('SELECT tanist_position()') for value in (7, 8)]
     lab.start('b'), shows(B, 1, 2, 7, 8)
     assert removed('b') == [[1, 2, 3]]
+
+
+def restore_from_replica(lab, others):
+    """No event reports the copy, and its counter of changes is not lower."""
+    create(A, 1), [shutil.copy(A, f'a/{number}.db') for number in range(others)], lab.cluster(), shows(B, 1)
+    lab.stop('b'), shutil.copy(B, 'other'), lab.start('b'), run(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    lab.must('pause', 'a'), lab.stop('a'), shutil.copyfile('other', A), lab.start('a'), shows(B, 1)
+    assert removed('b') == [[1, 2]]
+    eventually(lambda: not is_read_only(A))
+
+
+@case
+def a_copy_of_a_replicas_file_over_a_stopped_primarys_is_no_commit(lab):
+    restore_from_replica(lab, others=0)
+
+
+@case
+def a_copy_of_a_replicas_file_is_no_commit_in_a_large_group_either(lab):
+    restore_from_replica(lab, others=201)
