@@ -19,8 +19,8 @@ Result<std::string> subvolume_of(const std::string& directory);
 // On btrfs a store into a mapping needs a new block, and raises SIGBUS if the disk is full. This
 // makes an empty file reuse its blocks, unless a snapshot shares them.
 void overwrite_in_place(const File& empty);
-// Extended attributes, xattr(7). If the file system keeps none, nothing is set and "" is read.
-void set_attribute(int fd, const char* name, const std::string& value);
+// Extended attributes, xattr(7). If the file system keeps none, "" is read. False: nothing was set.
+bool set_attribute(int fd, const char* name, const std::string& value);
 // The same without a descriptor, whose close would drop SQLite's locks.
 void set_attribute(const std::string& path, const char* name, const std::string& value);
 Result<std::string> read_attribute(const std::string& path, const char* name);

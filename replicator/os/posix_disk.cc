@@ -83,8 +83,8 @@ void overwrite_in_place(const File& empty) {
     ::ioctl(empty.fd(), FS_IOC_SETFLAGS, &flags);
 }
 
-void set_attribute(int fd, const char* name, const std::string& value) {
-    ::fsetxattr(fd, name, value.data(), value.size(), 0);
+bool set_attribute(int fd, const char* name, const std::string& value) {
+    return ::fsetxattr(fd, name, value.data(), value.size(), 0) == 0;
 }
 
 void set_attribute(const std::string& path, const char* name, const std::string& value) {

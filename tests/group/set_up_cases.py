@@ -381,3 +381,9 @@ def a_configuration_that_has_grown_beyond_its_group_names_that_group(lab):
 @case
 def a_file_in_a_missing_directory_gets_the_error_of_plain_sqlite(lab):
     assert why_not_opened(lab, 'missing/x.db') == 'unable to open database file'
+
+
+@case
+def doctor_warns_of_a_file_system_without_extended_attributes(lab):
+    lab.mount('b', '-t', 'ramfs', 'ramfs'), [(create(node + '/x.db'), lab.must('init', node + '/x.db')) for node in 'ab']
+    assert ['no extended attributes' in str(lab.tanist('doctor', node + '/x.db')) for node in 'ab'] == [False, True]

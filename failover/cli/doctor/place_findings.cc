@@ -4,7 +4,7 @@
 #include "failover/cli/output.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/members/setup.h"
-#include "replicator/os/file.h"
+#include "replicator/os/disk.h"
 #include "replicator/process/file_watch.h"
 
 namespace tanist {
@@ -20,6 +20,13 @@ void find_directory(const Layout& layout, Findings& findings) {
     // Creates a file to find out, because permissions, read-only mounts and quotas all count.
     const std::string probe = directory + "/.tanist-doctor";
     Result<File> made = File::open(probe, File::Mode::create_new);
+    if (made && !set_attribute(made->fd(), "user.tanist.probe", "1")) {
+        findings.warns("attributes",
+                       directory +
+                           " keeps no extended attributes, so a replica does not notice that its "
+                           "state directory was restored, and a restored file forgets its archive",
+                       "use a file system with user attributes, such as ext4, XFS or btrfs");
+    }
     if (made && remove_path(probe)) return findings.passes("directory", directory + " is writable");
     findings.fails("directory",
                    directory + " is not writable: " +
