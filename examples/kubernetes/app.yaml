@@ -124,7 +124,7 @@ spec:
           readinessProbe:
             periodSeconds: 1
             exec:
-              command: [bash, -c, "curl -sf 127.0.0.1:7480/primary || curl -sf 127.0.0.1:7480/replica"]
+              command: [bash, -c, "curl -sf 127.0.0.1:7480/primary || curl -sf '127.0.0.1:7480/replica?lag=30s'"]
         # Sets the label `role` at each change, and twice a minute. The primary labels the other pod,
         # too, because a dead pod cannot. A wrong label is safe: a replica refuses writes.
         - name: label

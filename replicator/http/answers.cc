@@ -17,6 +17,8 @@ HttpAnswer one_line(int code, const std::string& line) {
     return {.code = code, .body = line + "\n"};
 }
 
+constexpr const char* kPathLeadsElsewhere = "its path leads to a database that is not replicated";
+
 HttpAnswer verdict(const std::string& why_not) {
     return why_not.empty() ? one_line(200, "yes") : one_line(503, why_not);
 }
@@ -39,6 +41,7 @@ std::string why_no_primary(const Json& status) {
         return "its gate is " + text(failover, "gate");
     }
     if (flag(status, "refuses_writes")) return "its gate is closed";
+    if (at(status, "problems").contains("path")) return kPathLeadsElsewhere;
     // If the file is missing, the next client would make an empty one.
     return text(at(status, "problems"), "directory");
 }
@@ -47,6 +50,7 @@ std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     if (text(status, "role") != "replica") return "this node is " + text(status, "role");
     if (at(at(status, "engine"), "answers") != true) return "its daemon does not answer";
     if (at(status, "problems").contains("removed")) return "it was removed from its cluster";
+    if (at(status, "problems").contains("path")) return kPathLeadsElsewhere;
     const std::optional<double> heard = real(status, "primary_heard_seconds_ago");
     const bool hears = text(status, "link") == "connected" && heard && *heard <= kHeardLately;
     if (!hears && text(status, "link") != "at_rest") return "it does not hear its primary";

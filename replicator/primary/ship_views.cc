@@ -33,8 +33,10 @@ uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
     control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);
-    const bool may_lack =
-        control_->problem_topic == Topic::capture || lease_gate(*control_, now) != LeaseGate::open;
+    // Without its role or its lease, this node may have a successor that it has not heard of.
+    const bool may_lack = control_->problem_topic == Topic::capture ||
+                          static_cast<Role>(control_->role.load()) != Role::primary ||
+                          lease_gate(*control_, now) != LeaseGate::open;
     log_may_lack_since_ = may_lack ? log_may_lack_since_.value_or(now) : std::optional<Instant>();
     const bool is_final = capture_has_stopped_.load();
     const LogView log = log_view();

@@ -462,6 +462,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (const std::string last = control.problem(); live) {
         add_problem(json, "silent", silence);
         add_problem(json, "engine", last);
+        add_problem(json, "path", control.problem(Topic::path));
         if (silence.empty()) add_problem(json, "stalled", why_stalled(control, role));
     } else {
         add_problem(json, "stopped",

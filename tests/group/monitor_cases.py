@@ -72,9 +72,22 @@ def dry_runs_of_a_remote_operator_share_one_plan_despite_their_tickets(lab):
         eventually(lambda: len({one.result()['plan']['next_epoch'] for one in [beside(lab.must, *words) for _ in range(6)]}) <= 3)
 
 
-def serves_metrics(lab, node, *options):
+def free_address(node):
     with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
-        address = '%s:%d' % probe.getsockname()
+        return '%s:%d' % probe.getsockname()
+
+
+def answers(address, path, code):
+    def ask():
+        try:
+            return urllib.request.urlopen(f'http://{address}{path}').status
+        except urllib.error.HTTPError as error:
+            return error.code
+    eventually(lambda: ask() == code, f'{path} answers {code}')
+
+
+def serves_metrics(lab, node, *options):
+    address = free_address(node)
     lab.stop(node), lab.start(node, '--http', address, *options)
     return lambda line: eventually(lambda: line in urllib.request.urlopen(f'http://{address}/metrics').read().decode(), line)
 
@@ -95,3 +108,20 @@ def the_rule_of_the_voters_is_a_metric(lab):
     a, b, _ = elect(lab, 'abc', 'durable:1')
     has = serves_metrics(lab, b)
     switch_over(lab, a, b), has('tanist_commits_wait 1')
+
+
+@case
+def a_balancer_leaves_out_a_node_whose_link_leads_to_another_release(lab):
+    create('a/x.db'), lab.cluster(), lab.must('pause', 'a'), os.mkdir('next')
+    for node, path in ('b', '/replica'), ('a', '/primary'):
+        lab.stop(node), os.symlink(node, link := node + '.link'), lab.serve(node, '--db', link + '/', '--http', address := free_address(node))
+        answers(address, path, 200), os.remove(link), os.symlink('next', link), answers(address, path, 503)
+
+
+@case
+def the_time_of_a_fence_counts_as_a_replicas_lag(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('b'), lab.start('b', '--http', address := free_address('b'))
+    answers(address, '/replica?lag=1s', 200), lab.must('fence', 'a'), answers(address, '/replica?lag=1s', 503)
+    assert 'primary that is fenced' in lab.must('backup', 'b', 'copy')['warning']
+    assert 'perhaps' in subprocess.check_output([lab.build + '/tanist', 'status', 'b'], text=True)
+    answers(address, '/replica', 200), lab.must('unfence', 'a'), answers(address, '/replica?lag=1s', 200)

@@ -36,7 +36,10 @@ std::string why_behind(const Layout& node, const Json& status) {
     const bool follows = answers && at(status, "lag").is_object() &&
                          text(status, "data") == "whole" &&
                          !at(status, "problems").contains("stalled");
-    return follows ? "" : "does not follow its primary";
+    if (!follows) return "does not follow its primary";
+    const Json& lag = at(status, "lag");
+    const bool is_told = number(lag, "transactions") == 0 && real(lag, "seconds").value_or(0) > 0;
+    return is_told ? "follows a primary that is fenced, has no lease, or is stuck" : "";
 }
 
 // True if the running engine reads a WAL that has left its path. A copy would lack that WAL.

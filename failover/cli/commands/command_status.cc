@@ -27,7 +27,8 @@ std::string say_time(const Json& json, const char* key) {
 std::string say_lag(const Json& lag) {
     if (lag.is_null()) return "unknown";
     const uint64_t commits = number(lag, "transactions");
-    if (commits == 0) return "none";
+    if (commits == 0 && real(lag, "seconds").value_or(0) == 0) return "none";
+    if (commits == 0) return "perhaps " + say_time(lag, "seconds") + "; see the primary's status";
     return std::to_string(commits) + (commits == 1 ? " commit, " : " commits, ") +
            say_bytes(number(lag, "bytes")) + ", " + say_time(lag, "seconds");
 }
