@@ -38,7 +38,8 @@ int control_lock(const File& file, int command, short type, ByteRange range) {
 
 FileStamp to_stamp(const struct statx& found) {
     const auto ns = [](statx_timestamp time) { return time.tv_sec * kSecondNs + time.tv_nsec; };
-    return FileStamp{found.stx_ino, found.stx_size, ns(found.stx_mtime), ns(found.stx_ctime),
+    return FileStamp{found.stx_ino, found.stx_size, known_time(ns(found.stx_mtime)),
+                     ns(found.stx_ctime),
                      (found.stx_mask & STATX_BTIME) != 0 ? ns(found.stx_btime) : 0};
 }
 

@@ -53,6 +53,9 @@ struct FileId {
     auto operator<=>(const FileId&) const = default;
 };
 
+// Zero stands for an unknown time. But reproducible archives and images give files that time.
+constexpr int64_t known_time(int64_t unix_ns) { return unix_ns == 0 ? 1 : unix_ns; }
+
 struct FileStat {
     FileId id() const { return {device, inode}; }
     uint64_t bytes = 0;

@@ -68,7 +68,7 @@ FileStat from_system(const struct stat& got) {
     return {.bytes = static_cast<uint64_t>(got.st_size),
             .device = got.st_dev,
             .inode = got.st_ino,
-            .modified_ns = ns(got.st_mtim),
+            .modified_ns = known_time(ns(got.st_mtim)),
             .changed_ns = ns(got.st_ctim),
             .mode = got.st_mode,
             .owner = got.st_uid,

@@ -51,3 +51,10 @@ def a_short_lived_engine_compares_the_replicas_if_no_recent_time_is_known(lab):
         for path in glob.glob(A + '-tanist/verif*'):
             os.remove(path)
         start(lab, 'a'), eventually(lambda: lab.must('status', A)['verified'])
+
+
+@case
+def a_removed_wal_is_noticed_beside_a_file_of_the_first_second_of_1970(lab):
+    create(A), os.utime(A, (0, 0)), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(1)'), (program := lab.processes[-1])
+    shows(B, 1), lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal'), lab.start('a'), shows(B)
+    assert lab.saved('a') == [[1]]
