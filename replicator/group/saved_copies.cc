@@ -14,11 +14,10 @@ namespace {
 constexpr const char* kUnfinished = "-tanist-new";
 constexpr size_t kCopyStepBytes = 1u << 20;
 
-// The wall clock without the steps since the first call.
-int64_t unstepped_unix_ns() {
-    static const int64_t booted_ns = unix_now_ns() - boot_now().ns;
-    return booted_ns + boot_now().ns;
-}
+const int64_t kBootedUnixNs = unix_now_ns() - boot_now().ns;
+
+// The wall clock without the steps since the start of this process.
+int64_t unstepped_unix_ns() { return kBootedUnixNs + boot_now().ns; }
 
 // A machine may boot in 1970, and get the right time after it has made a copy.
 bool is_younger_than(const std::string& dated_name, Nanos keep) {
@@ -94,7 +93,6 @@ Status write_new_file(const std::string& path, bool synced,
 }
 
 Result<std::string> dated_path(const std::string& folder, const std::string& name) {
-    unstepped_unix_ns();  // the first call fixes its origin
     TANIST_TRY(make_directory(directory_of(folder)));
     TANIST_TRY(make_directory(folder));
     return folder + "/" + std::to_string(unix_now_ns()) + undated_name(name);

@@ -239,7 +239,8 @@ Status JoinHandler::store_removal(const Caller& from, const Removal& removal,
 }
 
 int64_t JoinHandler::invitation_time_ns() const {
-    return boot_now() < invites_until_ ? unix_now_ns() : INT64_MAX;
+    if (!invites_until_) return unix_now_ns();
+    return boot_now() < *invites_until_ ? INT64_MIN : INT64_MAX;
 }
 
 void JoinHandler::tick() {

@@ -50,11 +50,11 @@ class JoinHandler {
 
     PeerAuth& peer_auth_;
     std::optional<Invitation> invitation_;
-    Instant invites_until_{INT64_MAX};  // a step back of the wall clock must not prolong it
-    RateLimit guesses_{12s, 5};         // joins with a wrong secret or another error
-    RateLimit late_{12s, 5};            // joins with the right secret that were refused
-    RateLimit removals_{1s, 5};         // each costs syncs
-    LinkId primary_ = 0;                // sender of the last member list, and its session
+    std::optional<Instant> invites_until_;  // if this process has invited; the wall clock may step
+    RateLimit guesses_{12s, 5};             // joins with a wrong secret or another error
+    RateLimit late_{12s, 5};                // joins with the right secret that were refused
+    RateLimit removals_{1s, 5};             // each costs syncs
+    LinkId primary_ = 0;                    // sender of the last member list, and its session
     uint64_t session_ = 0;
     NodeKey announced_;
     Signature kept_by_all_;  // of the last list that came without kKeepOldKey

@@ -4,6 +4,7 @@ import shutil
 import archive_cases
 from archive_cases import commit
 from groups import *
+from member_cases import use_invitations
 from sync_cases import A, B, set_up, start
 
 DAY = 86400
@@ -58,3 +59,20 @@ def a_removed_wal_is_noticed_beside_a_file_of_the_first_second_of_1970(lab):
     create(A), os.utime(A, (0, 0)), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(1)'), (program := lab.processes[-1])
     shows(B, 1), lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal'), lab.start('a'), shows(B)
     assert lab.saved('a') == [[1]]
+
+
+@case
+def a_removed_database_outlasts_a_step_of_the_clock_after_a_restart(lab):
+    create(A, 1), lab.cluster(), os.remove(A), eventually(lambda: removed('b')), lab.stop('b')
+    expire = lambda: (path := pathlib.Path('b/.group-tanist/removed/1-z.db')).touch() or eventually(lambda: not path.exists())
+    with lab.wrong_clock(0):
+        lab.start('b'), lab.streams('a'), lab.wrong_clock(DAY), expire()
+    assert removed('b') == [[1]]
+
+
+@case
+def an_invitation_outlasts_the_correction_of_the_clock(lab):
+    use_invitations(lab), create(A, 1), lab.must('init', 'a')
+    with lab.wrong_clock(-DAY):
+        lab.start('b', '--curve', 'true'), lab.wrong_clock(0)
+    lab.add('a', 'b'), lab.start('a', '--curve', 'true'), shows(B, 1)
