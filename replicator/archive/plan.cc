@@ -96,6 +96,8 @@ class Planner {
         for (const auto& [unused, mark] : found) {
             if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
         }
+        if (chosen.base.time > wanted)
+            chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
         // A successor that has just synced continues no file, so the discarded tail is no branch.
         for (const Timeline* next = timelines_.data(); next != timeline; ++next) {
             const ArchivedFile& first = *next->logs.front();

@@ -76,3 +76,12 @@ def an_invitation_outlasts_the_correction_of_the_clock(lab):
     with lab.wrong_clock(-DAY):
         lab.start('b', '--curve', 'true'), lab.wrong_clock(0)
     lab.add('a', 'b'), lab.start('a', '--curve', 'true'), shows(B, 1)
+
+
+@case
+def a_restore_to_a_time_before_the_archive_names_the_wrong_clock(lab):
+    with lab.wrong_clock(0):
+        archive_cases.set_up(lab)
+    for value, offset in (1, 0), (2, TO_1970), (3, 0):
+        lab.wrong_clock(offset), commit(lab, 'a', value)
+    assert 'clock was wrong' in str(lab.must('restore', 'archive', 'out.db', '--to-time', '1h ago')['remarks'])
