@@ -36,6 +36,8 @@ Result<std::vector<std::string>> JoinHandler::invite(const std::vector<std::stri
         addresses.push_back(
             to_string(NodeAddress{peer_auth_.identity().key(), reachable(endpoint), secret}));
     }
+    if (addresses.empty())
+        note(NoteLevel::warning, "an invitation needs a tcp:// endpoint; add one to `listen`");
     return addresses;
 }
 

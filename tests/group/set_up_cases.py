@@ -384,6 +384,12 @@ def a_file_in_a_missing_directory_gets_the_error_of_plain_sqlite(lab):
 
 
 @case
+def a_replica_says_why_it_prints_no_invitation(lab):
+    lab.start('b', '--curve', 'true')
+    assert 'an invitation needs a tcp:// endpoint' in open('b.log').read()
+
+
+@case
 def doctor_warns_of_a_file_system_without_extended_attributes(lab):
     lab.mount('b', '-t', 'ramfs', 'ramfs'), [(create(node + '/x.db'), lab.must('init', node + '/x.db')) for node in 'ab']
     assert ['no extended attributes' in str(lab.tanist('doctor', node + '/x.db')) for node in 'ab'] == [False, True]
