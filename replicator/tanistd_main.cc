@@ -189,8 +189,8 @@ Status apply_config(Arguments& arguments, Settings& settings) {
         }
         if (entry.table_index > 0) {
             return toml_error(path, entry.line,
-                              "a second [[database]] needs a [group] table with the settings of "
-                              "all, or another tanistd");
+                              "a second [[database]] needs a [group] table with `path` and the "
+                              "settings of all, or another tanistd");
         }
         const std::string value = plain_text(entry.value);
         if (entry.key == "path") {

@@ -193,6 +193,12 @@ Result<bool> is_marked_apart(const std::string& path, const Layout& file) {
     return file.is_group() || (patterns && patterns->match(part + base_name(file.db)));
 }
 
+bool names_several_files(const std::string& path) {
+    std::error_code absent;
+    return path.ends_with('/') || std::filesystem::is_directory(path, absent) ||
+           (base_name(path).find_first_of("*?[") != std::string::npos && !path_exists(path));
+}
+
 }  // namespace
 
 bool follows_pack(const Layout& group, const std::string& name) {
@@ -450,6 +456,11 @@ Result<std::optional<Patterns>> take_group(const std::string& path, std::vector<
         } else if (key == "directory.pattern") {
             sources[{entry.table, entry.table_index}].pattern = *text;
         } else if (key == "database.path") {
+            if (names_several_files(*text)) {
+                return toml_error(path, entry.line,
+                                  "in a group, [[database]] names one file; use [[directory]] for "
+                                  "a directory, and its `pattern` for wildcards");
+            }
             sources[{entry.table, entry.table_index}] = {
                 as_directory(directory_of(*text)), literal(base_name(*text)), directory_of(*text)};
         } else if (entry.table == "group") {

@@ -384,6 +384,13 @@ def a_file_in_a_missing_directory_gets_the_error_of_plain_sqlite(lab):
 
 
 @case
+def a_configured_database_of_a_group_is_one_file(lab):
+    for path in 'a', 'absent/', 'a/*.db', 'a/t[0-9].db':
+        pathlib.Path('a.toml').write_text(f'[group]\nack = "async"\n[[database]]\npath = "{path}"\n')
+        assert 'a.toml:4: in a group, [[database]] names one file' in lab.refusal('--config', 'a.toml', '--listen', lab.endpoint('a'))
+
+
+@case
 def a_replica_says_why_it_prints_no_invitation(lab):
     lab.start('b', '--curve', 'true')
     assert 'an invitation needs a tcp:// endpoint' in open('b.log').read()
