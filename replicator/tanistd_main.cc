@@ -165,6 +165,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
     }
     for (CLI::Option* option : app.get_options()) option->check(refuse_empty);
     app.set_version_flag("--version", std::string("tanistd ") + TANIST_VERSION);
+    app.get_formatter()->column_width(32);  // the manual page needs two spaces after an option
     app.footer(kFooter);
 }
 
