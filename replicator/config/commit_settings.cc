@@ -188,6 +188,21 @@ std::string describe_overridden(const Layout& layout, const std::string& only) {
     return "";
 }
 
+std::string describe_service_rule(const Layout& layout) {
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    if (!settings) return "";
+    for (const std::string name : kCommitSettings) {
+        const std::string in_file = setting_text(file_of(*settings), name);
+        const std::string in_force = setting_text(*settings, name);
+        if (in_file == in_force || in_file == setting_text({}, name)) continue;
+        return name + " = " + toml_quote(in_force) +
+               " goes before tanist.toml; it is from the service's --config, environment or "
+               "options, so change it there, or remove its line from " +
+               layout.settings();
+    }
+    return "";
+}
+
 std::string rule_as_environment(const Layout& layout) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings) return "";

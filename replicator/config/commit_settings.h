@@ -46,6 +46,8 @@ Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& o
 // "" unless one of the latter files goes before a setting that tanist.toml names. `only`: one
 // setting, or "" for all.
 std::string describe_overridden(const Layout& layout, const std::string& only);
+// The same for `rule` alone, while the service runs that has written it.
+std::string describe_service_rule(const Layout& layout);
 // The content of `rule` as words for a shell: "TANIST_ACK=durable:1 ". It leaves out what
 // tanist.toml sets.
 std::string rule_as_environment(const Layout& layout);

@@ -483,6 +483,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         !live || (role == Role::primary && control->rule_follows_files.load() != 0);
     if (follows_files || path_exists(layout.archive_rule()))
         add_notice(json, describe_overridden(layout, follows_files ? "" : "archive"));
+    if (!follows_files) add_notice(json, describe_service_rule(layout));
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);

@@ -301,3 +301,10 @@ def a_stop_beside_a_failing_archive_leaves_a_notice(lab):
 def a_successor_that_lacks_the_records_of_an_open_file_is_named(lab):
     create(A, 1), lab.must('init', A), start(lab, 'a', '--archive-command', 'true %p'), lab.connect(A).execute('INSERT INTO t VALUES(2)').execute('SELECT tanist_position()')
     start(lab, 'b', '--archive-command', 'true %p'), lab.add(A, 'b'), eventually(lambda: 'by hand' in str(lab.tanist('switchover', A, '--dry-run')))
+
+
+@case
+def a_running_service_says_that_it_overrides_the_rule_of_the_settings_file(lab):
+    create(A), lab.must('init', 'a'), lab.set('a', ack='durable:1')
+    pathlib.Path('a.toml').write_text('[group]\npath = "a"\nack = "async"\n'), lab.serve('a', '--config', 'a.toml')
+    assert 'ack = "async" goes before tanist.toml' in lab.must('status', 'a')['notice']
