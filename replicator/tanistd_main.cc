@@ -403,6 +403,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
         .settings = settings,
         .patterns = arguments.patterns.value_or(Patterns()),
         .replace = arguments.replace,
+        .has_config = !arguments.config.empty(),
         .stands_in = arguments.engine};
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);

@@ -15,6 +15,7 @@ using Names = std::span<const char* const>;
 
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
 constexpr const char* kCommand = "<COMMAND>";        // a shell refuses that
+constexpr const char* kConfigKey = "config";         // the service had --config
 constexpr const char* kRemedy = "; remove that file, and give its settings again";
 // A file that an earlier version wrote has another first line, and lacks the last one.
 constexpr std::string_view kFirstLine =
@@ -72,8 +73,7 @@ Status apply_archive_rule(const Layout& layout, Settings& settings) {
 
 Settings file_of(const Settings& given) { return given.in_file ? *given.in_file : Settings{}; }
 
-Status keep_differences(const std::string& path, Names names, const Settings& given,
-                        const std::string& last_lines) {
+std::string differences(Names names, const Settings& given) {
     const Settings file = file_of(given);
     std::string text;
     for (const char* name : names) {
@@ -81,6 +81,10 @@ Status keep_differences(const std::string& path, Names names, const Settings& gi
         if (value == setting_text(file, name)) continue;
         text += std::string(name) + " = " + toml_quote(value) + "\n";
     }
+    return text;
+}
+
+Status keep_lines(const std::string& path, std::string text, const std::string& last_lines) {
     if (text.empty()) return remove_path(path);
     text = std::string(kFirstLine) + text + last_lines + std::string(kLastLine);
     const Result<Bytes> before = read_file(path, text.size());
@@ -223,6 +227,7 @@ Result<ServiceWords> read_service_words(const Layout& layout) {
     const Settings file = TANIST_TRY(read_settings(layout.settings()));
     ServiceWords words;
     for (const TomlEntry& entry : entries) {
+        if (entry.key == kConfigKey) words.options += " --config <FILE>";
         if (std::ranges::count(kServiceSettings, entry.key) == 0) continue;
         Settings last = file;
         if (plain_text(entry.value) == kCommand) {
@@ -237,12 +242,13 @@ Result<ServiceWords> read_service_words(const Layout& layout) {
     return words;
 }
 
-Status keep_service_settings(const Layout& layout, const Settings& service) {
-    return keep_differences(layout.service(), kServiceSettings, service, "");
+Status keep_service_settings(const Layout& layout, const Settings& service, bool has_config) {
+    const std::string config = has_config ? std::string(kConfigKey) + " = true\n" : "";
+    return keep_lines(layout.service(), differences(kServiceSettings, service) + config, "");
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {
-    return keep_differences(layout.rule(), kCommitSettings, service, "");
+    return keep_lines(layout.rule(), differences(kCommitSettings, service), "");
 }
 
 Status keep_archive_rule(const Layout& layout, const Settings& settings) {
@@ -253,7 +259,7 @@ Status keep_archive_rule(const Layout& layout, const Settings& settings) {
         if (setting_text(file, name) != setting_text({}, name))
             last_lines += line_of_file(file, name);
     }
-    return keep_differences(layout.archive_rule(), kArchiveSettings, settings, last_lines);
+    return keep_lines(layout.archive_rule(), differences(kArchiveSettings, settings), last_lines);
 }
 
 Status keep_archive_rule_unless_newer(const Layout& layout, const Settings& settings) {

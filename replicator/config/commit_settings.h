@@ -58,7 +58,7 @@ struct ServiceWords {
     bool operator==(const ServiceWords&) const = default;
 };
 Result<ServiceWords> read_service_words(const Layout& layout);
-Status keep_service_settings(const Layout& layout, const Settings& service);
+Status keep_service_settings(const Layout& layout, const Settings& service, bool has_config);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
 // there are none, removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);

@@ -208,7 +208,7 @@ Status Node::start_threads() {
 void Node::note_service_settings() {
     if (options_.stands_in || !owes_service_note_) return;
     const Result<ServiceWords> last = read_service_words(layout_);
-    const Status kept = keep_service_settings(layout_, options_.settings);
+    const Status kept = keep_service_settings(layout_, options_.settings, options_.has_config);
     owes_service_note_ = !kept;
     show_step(Topic::service, "the advice for a start will lack this daemon's settings: ", kept);
     const Result<ServiceWords> now = read_service_words(layout_);

@@ -304,6 +304,12 @@ def a_successor_that_lacks_the_records_of_an_open_file_is_named(lab):
 
 
 @case
+def the_advice_for_a_stopped_service_has_its_configuration(lab):
+    pathlib.Path('b.toml').write_text('[[database]]\npath = "b.db"\n'), lab.serve('b', '--config', 'b.toml'), lab.stop('b')
+    assert lab.problems('b.db').endswith(' --config <FILE>`')
+
+
+@case
 def a_running_service_says_that_it_overrides_the_rule_of_the_settings_file(lab):
     create(A), lab.must('init', 'a'), lab.set('a', ack='durable:1')
     pathlib.Path('a.toml').write_text('[group]\npath = "a"\nack = "async"\n'), lab.serve('a', '--config', 'a.toml')

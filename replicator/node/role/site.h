@@ -19,6 +19,7 @@ struct NodeOptions {
     Settings settings;
     Patterns patterns = {};  // of a group in --config
     bool replace = false;    // a new replica may overwrite a database that is not a replica
+    bool has_config = false;
     bool stands_in = false;  // no service: the extension or a command has started it
 };
 
