@@ -93,6 +93,9 @@ void remove_wal(DatabaseFile& file) {
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
     if (!file.writable || (!is_compared && (file.elects || path_exists(file.layout.waited()))))
         return;
+    // Otherwise a starting daemon would take this process for a foreign writer.
+    Result<File> closes = File::open(file.layout.close_lock(), File::Mode::create);
+    if (closes) static_cast<void>(closes->try_lock(false));
     OwnConnection own(file.opened_as);
     // The first read takes a lock that keeps other connections out until the close.
     own.mode("PRAGMA locking_mode=EXCLUSIVE; PRAGMA schema_version");

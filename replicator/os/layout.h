@@ -31,6 +31,7 @@
 //   asks          primary: members with diverged commits    config/state/diverged.h
 //   archived      how far archive_command has the log       primary/archive_command/
 //   archived.earlier  the same, while no command is set     primary/engine.cc
+//   close.lock    flock: a last close without an engine     extension/wal_mode.h
 //   restore.lock  held by restore_if_missing                archive/restore.h
 //   restored      the history that the database came from   archive/lineage.h
 //   verified      the last comparison of the replicas       primary/verifier.h
@@ -121,6 +122,7 @@ struct Layout {
     std::string changed() const { return directory + "/changed"; }
     std::string archived() const { return directory + "/archived"; }
     std::string archived_earlier() const { return directory + "/archived.earlier"; }
+    std::string close_lock() const { return directory + "/close.lock"; }
     std::string restore_lock() const { return directory + "/restore.lock"; }
     std::string restored() const { return directory + "/restored"; }
     std::string verified() const { return directory + "/verified"; }

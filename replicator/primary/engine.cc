@@ -329,7 +329,7 @@ Status Engine::State::run(const SqliteApi& api) {
     if (layout.is_group()) TANIST_TRY(check_pack(api, layout.db));
     publish_rule();
     // A promoted database was read-only until now, and writers would wait for this search.
-    if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
+    if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers_at_start(layout));
     std::optional<AfterBoot> after_boot;
     if (may_lack_own_commits()) {
         const auto replayed = replay_local_log(api, layout, *log);

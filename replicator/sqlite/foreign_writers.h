@@ -13,6 +13,7 @@
 #include "replicator/base/result.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 
 namespace tanist {
 
@@ -28,6 +29,9 @@ ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool
 // refused: there is such a program; the message has cause and remedy. Call this before SQLite opens
 // the database: the first connection creates a new wal-index, and the last one deletes the WAL.
 Status refuse_foreign_writers(const std::string& db, bool other_names = false);
+// The same, but it waits for a last close of the extension, which uses EXCLUSIVE locking mode.
+// busy: that close takes too long.
+Status refuse_foreign_writers_at_start(const Layout& layout);
 
 // True if `path` names a file, and not the known one. False also if either is unknown.
 bool is_other_file(const std::string& path, uint64_t inode);

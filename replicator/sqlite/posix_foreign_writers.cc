@@ -16,6 +16,7 @@ namespace {
 
 // A stock connection opens the WAL shortly before it maps the wal-index.
 constexpr Nanos kOpeningTakes = 100ms;
+constexpr Nanos kCloseTakes = 10s;  // a stop waits meanwhile
 
 // The file may be on another program's dead file server, so this asks only the kernel's cache.
 std::optional<FileId> id_of(const std::string& path) {
@@ -242,6 +243,21 @@ Status refuse_foreign_writers(const std::string& db, bool other_names) {
     const std::string writers = find_foreign_writers(db, other_names);
     if (writers.empty()) return ok_status();
     return refused(describe_foreign_writers(db, writers));
+}
+
+Status refuse_foreign_writers_at_start(const Layout& layout) {
+    const auto closes = [&] {
+        Result<File> file = File::open(layout.close_lock(), File::Mode::read);
+        const Result<bool> is_free = file ? file->try_lock(true) : file.error();
+        return is_free && !*is_free;
+    };
+    for (const Instant give_up = boot_now() + kCloseTakes; boot_now() < give_up;) {
+        const bool was_closing = closes();
+        const Status none = refuse_foreign_writers(layout.db);
+        if (none || (!was_closing && !closes())) return none;
+    }
+    return Error{Errc::busy, "a program's last close is still writing the WAL of " + layout.db +
+                                 " back; try again"};
 }
 
 }  // namespace tanist

@@ -200,3 +200,15 @@ def max_lag_counts_no_recovery_of_a_wal(lab):
     single_pair(lab), lab.serve('a', '--db', DB), lab.program(DB, "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(1)")
     shows('b/x.db', 1), lab.kill('a'), lab.processes[-1].kill(), lab.processes[-1].wait()
     assert commits_of_requests(lab, DB, '1 commits', DB) == 2
+
+
+@case
+def a_service_waits_for_a_last_close_that_has_no_engine(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db')
+    with lab.failing_disk(WRITES_HANG='hang'):
+        os.symlink('x.db', 'hang'), lab.spawn([sys.executable, '-c', f"""import sqlite3
+(loader := sqlite3.connect(':memory:')).enable_load_extension(True), loader.load_extension('{lab.build}/tanist.so')
+sqlite3.connect('a/x.db').executescript('INSERT INTO t VALUES(1)').connection.close()"""], 'program.log')
+    eventually(lambda: os.path.exists('hang.seen')), (started := beside(lab.serve, 'a', '--db', 'a/x.db'))
+    assert not concurrent.futures.wait([started], 1).done  # a search for foreign writers takes 0.1 s
+    os.remove('hang'), started.result(), shows('a/x.db', 1)
