@@ -50,7 +50,9 @@ int keeps_journal(DatabaseFile& file, int code, const std::string& why) {
     const std::string sentence = file.opened_as +
                                  " is not in WAL mode, which replication needs: " + why +
                                  "; it takes no writes until it can be switched";
-    if (file.last_error != sentence) log_line(file, sentence);
+    // In a group no line reports the later switch, so the status would keep this one.
+    const bool passes = file.in_group() && code == SQLITE_BUSY;
+    if (file.last_error != sentence && !passes) log_line(file, sentence);
     file.last_error = sentence;
     return code;
 }

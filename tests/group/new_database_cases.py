@@ -118,3 +118,13 @@ def a_hot_journal_opens_no_gate_in_exclusive_mode(lab):
 def a_hot_journal_of_a_first_commit_is_played_back(lab):
     create(A), lab.cluster(), lab.kill('a'), kill_in_first_commit(lab), lab.connect(NEW).execute('CREATE TABLE t AS SELECT 2 AS v')
     lab.start('a'), shows('b/new.db', 2)
+
+
+@case
+def a_switch_to_wal_mode_that_must_wait_leaves_no_complaint_in_the_status(lab):
+    create(A, journal='delete'), lab.cluster()
+    with stock(A) as reader:
+        reader.executescript('BEGIN; SELECT * FROM t'), (db := lab.connect(A)).execute('PRAGMA busy_timeout=0')
+        assert failure(db, 'INSERT INTO t VALUES(1)') == sqlite3.SQLITE_BUSY
+    insert(db, 1)
+    assert not lab.must('status', 'a')['application']
