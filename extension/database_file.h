@@ -80,6 +80,8 @@ struct DatabaseFile {
     int without_wal = 0;  // result code of a write outside WAL mode: see wal_mode.h
     // Outside WAL mode. `barred`: SQLite may have kept its EXCLUSIVE lock, so no gate would run.
     enum class Journal { none, first_transaction, barred } journal = Journal::none;
+    // The file's counter of changes, while the connection keeps the lock of a first transaction.
+    std::optional<uint32_t> counter_of_creator;
     int lock_level = 0;                    // lock on the database file: SQLITE_LOCK_...
     std::shared_ptr<void> exclusive_lock;  // while it has that lock without a WAL: see expect_wal()
     Role node_role = Role::unknown;

@@ -159,7 +159,10 @@ int file_unlock(sqlite3_file* file, int level) noexcept {
     DatabaseFile& db = database(file);
     db.lock_level = level;
     db.exclusive_lock.reset();
-    if (level == SQLITE_LOCK_NONE) db.self->locker = nullptr;
+    if (level == SQLITE_LOCK_NONE) {
+        db.self->locker = nullptr;
+        db.counter_of_creator.reset();
+    }
     if (std::exchange(db.journal, Journal::none) == Journal::first_transaction)
         db.commits.ending(db, false);
     return real_of(file)->pMethods->xUnlock(real_of(file), level);

@@ -22,6 +22,18 @@ bool is_new_in_group(const DatabaseFile& file, sqlite3_file* real) {
     return file.in_group() && real->pMethods->xFileSize(real, &bytes) == SQLITE_OK && bytes == 0;
 }
 
+// SQLite raises it in each commit with a rollback journal. The rollback restores it.
+uint32_t change_counter(sqlite3_file* real) {
+    constexpr int64_t kChangeCounterAt = 24;
+    uint32_t counter = 0;
+    real->pMethods->xRead(real, &counter, sizeof counter, kChangeCounterAt);
+    return counter;
+}
+
+bool has_written(const DatabaseFile& file, sqlite3_file* real) {
+    return !is_new_in_group(file, real) && file.counter_of_creator != change_counter(real);
+}
+
 int first_column(void* out, int count, char** values, char**) {
     if (count > 0 && values[0] != nullptr) *static_cast<std::string*>(out) = values[0];
     return 0;
@@ -113,7 +125,7 @@ void remove_wal(DatabaseFile& file) {
 }
 
 int begin_without_wal(DatabaseFile& file, sqlite3_file* real) {
-    if (!is_new_in_group(file, real)) return file.without_wal;
+    if (!file.counter_of_creator && !is_new_in_group(file, real)) return file.without_wal;
     int rc = file.gate.may_write(file, real);
     if (rc == SQLITE_OK) rc = real->pMethods->xLock(real, SQLITE_LOCK_RESERVED);
     if (rc != SQLITE_OK) return rc;
@@ -129,8 +141,8 @@ int check_sync_without_wal(DatabaseFile& file, sqlite3_file* real, bool has_supe
     if (file.journal == Journal::none && file.gate.region() == nullptr &&
         file.lock_level == SQLITE_LOCK_EXCLUSIVE)
         file.journal = Journal::barred;
-    // A rollback has emptied the file. If it failed now, its journal would stay hot.
-    if (file.journal != Journal::first_transaction || is_new_in_group(file, real)) return SQLITE_OK;
+    // A rollback has restored the file. If it failed now, its journal would stay hot.
+    if (file.journal != Journal::first_transaction || !has_written(file, real)) return SQLITE_OK;
     // A drain takes an empty file for absent, so it does not wait for this writer. But the pages
     // are written by now, and any later drain sees them. A pause ends after the role has changed,
     // so the role is read last.
@@ -142,9 +154,11 @@ int check_sync_without_wal(DatabaseFile& file, sqlite3_file* real, bool has_supe
 
 int end_first_transaction(DatabaseFile& file, sqlite3_file* real) {
     file.journal = DatabaseFile::Journal::barred;
+    const bool is_written = has_written(file, real);
+    if (is_written) file.counter_of_creator = change_counter(real);
     // The engine reads no locked file. A transaction that turns to WAL mode has no open cursor.
     real->pMethods->xUnlock(real, is_in_wal_mode(real) ? SQLITE_LOCK_NONE : SQLITE_LOCK_SHARED);
-    file.commits.ending(file, !is_new_in_group(file, real));
+    file.commits.ending(file, is_written);
     file.engine_after_commit(true);
     const bool is_durable = !file.commits.has_waited() ||
                             (real->pMethods->xSync(real, SQLITE_SYNC_NORMAL) == SQLITE_OK &&

@@ -24,7 +24,8 @@ void remove_wal(DatabaseFile& file);
 
 // In a group, programs create databases all the time. The first transaction of an empty file runs
 // without a WAL, as VACUUM INTO, the backup API and PRAGMA page_size need. It passes the gate and
-// waits for replicas like any other.
+// waits for replicas like any other. If an open statement keeps the lock afterwards, the file
+// cannot be switched. The connection's next transactions then count as first ones, too.
 int begin_without_wal(DatabaseFile& file, sqlite3_file* real);      // takes RESERVED, or refuses
 int end_first_transaction(DatabaseFile& file, sqlite3_file* real);  // in COMMIT_PHASETWO
 // In SQLITE_FCNTL_SYNC: a commit or a rollback has written its pages. An error undoes the commit.

@@ -67,7 +67,8 @@ bool FileView::is_connected() const {
 Error FileView::changed() const {
     if (is_wal_mode_) return {Errc::busy, path_ + " is locked, or changes while it is read"};
     return refused(path_ +
-                   " is written without a pause and has no WAL; set PRAGMA journal_mode=WAL");
+                   " has no WAL, and is locked or written without a pause; end its open "
+                   "statements, and set PRAGMA journal_mode=WAL");
 }
 
 // -- choosing a state

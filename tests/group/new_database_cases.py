@@ -120,6 +120,31 @@ def a_hot_journal_of_a_first_commit_is_played_back(lab):
     lab.start('a'), shows('b/new.db', 2)
 
 
+def create_beside_cursor(lab):
+    """The cursor keeps the lock, so the file cannot be switched to WAL mode."""
+    create(A, 1, 2), lab.cluster(), (db := lab.waiting(NEW, 'applied:1')).execute(f"ATTACH '{A}' AS old")
+    cursor = db.execute('SELECT v FROM old.t')
+    db.execute('CREATE TABLE main.t(v)'), insert(db, 1)
+    return db, cursor
+
+
+@case
+def a_new_database_takes_commits_beside_an_open_statement(lab):
+    db, cursor = create_beside_cursor(lab)
+    assert values('b/new.db') == [1]
+    cursor.close(), insert(db, 2)
+    assert values('b/new.db') == [1, 2] and os.path.exists(NEW + '-wal')
+
+
+@case
+def a_fence_undoes_a_later_commit_of_a_new_database_without_a_hot_journal(lab):
+    db, cursor = create_beside_cursor(lab)
+    db.execute('BEGIN'), insert(db, 2), lab.spawn([lab.build + '/tanist', 'fence', 'a'], 'fence.log')
+    eventually(lambda: lab.must('status', 'a')['role'] == 'fenced')
+    assert failure(db, 'COMMIT') & 0xff == sqlite3.SQLITE_READONLY and not os.path.exists(NEW + '-journal')
+    assert values(NEW) == [1]
+
+
 @case
 def a_switch_to_wal_mode_that_must_wait_leaves_no_complaint_in_the_status(lab):
     create(A, journal='delete'), lab.cluster()
