@@ -544,7 +544,12 @@ Status activate(sqlite3* db, DatabaseFile& file) {
     if (file.in_group())
         sqlite3_exec(db, ("PRAGMA main.journal_size_limit=" + limit).c_str(), nullptr, nullptr,
                      nullptr);
-    if (file.node_role != Role::replica) TANIST_TRY(open_wal(db, file));
+    // A group needs no open WAL. If an unused connection held locks, a child of fork() would seem
+    // to hold them, too. The parent's close would then delete the WAL under that child.
+    // The switch comes now, because the first statements of a pool would collide in it.
+    if (file.node_role != Role::replica && !file.in_group()) TANIST_TRY(open_wal(db, file));
+    if (file.node_role != Role::replica && file.in_group() && file.lock_level == SQLITE_LOCK_NONE)
+        turn_to_wal(file, file.real_file);
     return activate_files(file);
 }
 

@@ -100,6 +100,7 @@ struct DatabaseFile {
     CommitWait commits;
     UnsummedFrames unsummed;
     WriteVersion write_version;
+    sqlite3_file* real_file = nullptr;  // the database in the VFS beneath
     sqlite3_file* wal = nullptr;  // the real -wal file while SQLite has it open through our VFS
     StartingDaemon daemon_of_open;
     WakePipe wake_pipe;  // of the engine, or of a group's packer; open once a commit has waited

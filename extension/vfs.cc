@@ -469,6 +469,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         return rc != SQLITE_OK ? rc : open_refused(file, std::move(db));
     }
     db->writable = (opened_flags & SQLITE_OPEN_READWRITE) != 0;
+    db->real_file = real_of(file);
     wrapped(file)->database = db.release();
     file->pMethods = &kMethods;
     return SQLITE_OK;

@@ -97,3 +97,10 @@ def a_directory_that_is_given_to_another_user_takes_no_commit_behind_a_fence(lab
     subprocess.run(f'cp {lab.build}/tanist.so . && chmod 755 . a && chown -R nobody a/t', shell=True, check=True)
     assert 'is replicated' in subprocess.run(['sqlite3', ':memory:', '.load ./tanist', '.open a/t/x.db', 'INSERT INTO t VALUES(1)'],
                                              user='nobody', capture_output=True, text=True).stderr
+
+
+@case
+def an_unused_connection_to_a_groups_database_holds_no_lock_that_a_child_would_lack(lab):
+    create('a/x.db', journal='delete'), lab.cluster(), (db := lab.connect('a/x.db'))
+    assert not locks_on('a/x.db') and subprocess.check_output(['od', '-An', '-j19', '-N1', '-tu1', 'a/x.db']).split() == [b'2']
+    insert(db, 1), shows('b/x.db', 1)

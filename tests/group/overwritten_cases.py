@@ -15,22 +15,19 @@ def empty(path):
     open(path, 'w').close()
 
 
-def refuses_and_begins_anew(lab):
-    db = lab.connect(A)
-    empty(A)
+@case
+def a_file_that_is_emptied_before_the_first_statement_needs_a_new_connection(lab):
+    create(A, 1), set_up(lab), (db := lab.connect(A)), empty(A)
     assert failure(db, 'SELECT * FROM sqlite_master') == failure(db, 'CREATE TABLE u(v)') == MOVED
     db.close(), (db := lab.connect(A)).execute('CREATE TABLE t(v)'), insert(db, 2), db.close()
     shows(B, 2), shows(A, 2)
 
 
 @case
-def a_file_that_is_emptied_before_the_first_statement_needs_a_new_connection(lab):
-    create(A, 1), set_up(lab), refuses_and_begins_anew(lab)
-
-
-@case
-def a_file_of_a_group_that_is_emptied_before_the_first_statement_needs_a_new_connection(lab):
-    create(A, 1), lab.cluster(), refuses_and_begins_anew(lab)
+def a_file_of_a_group_that_is_emptied_before_the_first_statement_begins_anew_as_in_plain_sqlite(lab):
+    create(A, 1), lab.cluster(), (db := lab.connect(A)), empty(A)
+    db.execute('CREATE TABLE t(v)'), insert(db, 2), shows(B, 2)
+    assert removed('b') == [[1]]
 
 
 @case
