@@ -95,7 +95,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     const uint32_t slots = mask_of(first, count);
     const bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
     const bool alone = !file.in_group();
-    const bool reads = alone && !exclusive && (slots & kReadSlots) != 0 && file.control;
+    const bool reads = !exclusive && (slots & kReadSlots) != 0 && file.control;
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
         if (!index_inode_ && region0_ != nullptr) {
@@ -110,7 +110,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         if (!exclusive && checks_read_ && was_emptied(file, real)) return SQLITE_READONLY_DBMOVED;
         if (!exclusive) drain_.forget_commit();
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
-        if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
+        if (reads) turn_.about_to_read(turn_of(file), alone && file.settings.commit.pipelines());
         if (exclusive && first == kLockWrite) {
             rc = take_write(file, real);
         } else if (exclusive && first == kFirstRestartSlot && count == kRestartSlots) {
@@ -132,7 +132,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     }
     const int given = real_lock(real, first, count, flags);
     if (first == kLockCheckpoint) drain_.end({real, region0_});
-    if (reads) turn_.has_read(file.control->turn);
+    if (reads) turn_.has_read(turn_of(file));
     if (exclusive || exclusive_ != 0) return given;  // no transaction has ended
     has_stale_size_ = false;
     streak_.transaction_ended(has_committed_);
@@ -147,7 +147,7 @@ void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
     if (exclusive_ != 0) return;
     for (const Instant give_up = boot_now() + kPatience; boot_now() < give_up;
          pause_for(kPollEvery)) {
-        turn_.insist(file.control->turn);
+        turn_.insist(turn_of(file));
         if (!turn_.is_ours() ||
             real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE) != SQLITE_OK)
             continue;
@@ -238,9 +238,9 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     const bool writer = (shared_ & kReadSlots) != 0 && (exclusive_ & kCheckpointSlot) == 0;
     if (const int rc = writer ? may_write(file, real) : SQLITE_OK; rc != SQLITE_OK) return rc;
     int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
-    if (writer && file.control && !file.in_group()) {
-        if (rc == SQLITE_BUSY) rc = wait_for_engine(file, real);
-        turn_.asked_to_write(file.control->turn, rc == SQLITE_OK);
+    if (writer && file.control) {
+        if (rc == SQLITE_BUSY && !file.in_group()) rc = wait_for_engine(file, real);
+        turn_.asked_to_write(turn_of(file), rc == SQLITE_OK);
     }
     const bool tries_again = file.busy_handler != nullptr && file.busy_handler[0] != nullptr;
     if (rc == SQLITE_BUSY && writer && tries_again && region0_ != nullptr)
@@ -319,6 +319,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     const uint32_t frames = now.frame - (begun ? 0 : std::min(at_lock_.frame, now.frame));
     if (committed) record_commit_for_brake(file, frames);
     const int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+    if (file.control) turn_.has_written(turn_of(file));
     if (file.in_group()) {
         // The engine learns of the commit from its file watch.
         if (committed && file.control && file.role() == Role::primary &&
@@ -326,7 +327,6 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
             file.engine_after_commit(true);
         return rc;
     }
-    if (file.control) turn_.has_written(file.control->turn);
     if (committed && file.control && file.role() != Role::replica) {
         if (file.commits.was_held_back()) {
             if (!is_next_expected(*file.control, boot_now())) file.call_engine();

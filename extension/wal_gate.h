@@ -83,6 +83,7 @@ class WalGate {
     bool has_stale_control(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
+    ControlTurn& turn_of(const DatabaseFile& file);  // requires: control
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);
     int wait_for_engine(DatabaseFile& file, sqlite3_file* real);
     int ask_lease(DatabaseFile& file) const;

@@ -80,6 +80,10 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
     return true;
 }
 
+ControlTurn& WalGate::turn_of(const DatabaseFile& file) {
+    return file.in_group() ? turn_.in_group(file.control, file.id.inode) : file.control->turn;
+}
+
 bool WalGate::keeps_control(DatabaseFile& file) {
     return file.control &&
            (!file.control.was_removed() || file.has_lost_name() || has_outdated_schema(file));

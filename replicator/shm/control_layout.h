@@ -6,8 +6,9 @@
 //
 // The VFS writes `wake_word`, `local_sync_asked`, `ack_waiters`, `eager_waiters`,
 // `captured_waiters`, `held_up_commits`, `degradations`, `degraded_commits`, `receipt_wanted_ns`,
-// `applied_wanted_ns`, `last_closes` and `turn`. Both sides write `wake_mode`, `begun_…`,
-// `prepare`, `degraded`, `gather`, `bypass` and `program_syncs`. The engine writes everything else.
+// `applied_wanted_ns`, `last_closes`, `turn` and `group_turns`. Both sides write `wake_mode`,
+// `begun_…`, `prepare`, `degraded`, `gather`, `bypass` and `program_syncs`. The engine writes
+// everything else.
 #pragma once
 
 #include <atomic>
@@ -515,6 +516,7 @@ struct ControlBlock {
     std::atomic<uint64_t> overdue_installs;
     // Primary: the GAP that stands for the `uncaptured` commits. They count until a replica has it.
     std::atomic<uint64_t> uncaptured_gap_lsn;
+    ControlTurn group_turns[5];  // in the place of `turn`; the files share them
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -1,5 +1,7 @@
 #include "replicator/shm/writer_turn.h"
 
+#include <bit>
+
 #include "replicator/os/event.h"
 #include "replicator/os/random.h"
 
@@ -8,18 +10,31 @@ namespace {
 
 // SQLite takes its READ lock again if its snapshot has become old.
 constexpr int kReadsBeforeWrite = 4;
+constexpr uint32_t kFileBits = 0xfff00000;
 
 }  // namespace
 
+ControlTurn& WriterTurn::in_group(const Control& control, uint64_t inode) {
+    constexpr uint32_t kFiles = kFileBits >> std::countr_zero(kFileBits);
+    constexpr size_t kTurns = std::extent_v<decltype(ControlBlock::group_turns)>;
+    file_ = static_cast<uint32_t>(1 + inode / kTurns % kFiles) << std::countr_zero(kFileBits);
+    return control->group_turns[inode % kTurns];
+}
+
+bool WriterTurn::is_held_for_file(const ControlTurn& turn) const {
+    const uint32_t holder = turn.holder.load(std::memory_order_relaxed);
+    return file_ == 0 ? holder != 0 : (holder & kFileBits) == file_;
+}
+
 void WriterTurn::about_to_read(ControlTurn& turn, bool pipelined) {
-    if (!writes_next_ || ours_ || (!pipelined && turn.holder.load(std::memory_order_relaxed) == 0))
-        return;
+    if (!writes_next_ || ours_ || (!pipelined && !is_held_for_file(turn))) return;
     insist(turn);
     if (!pipelined) leave(turn);
 }
 
 void WriterTurn::insist(ControlTurn& turn) {
     while (self_ == 0) self_ = static_cast<uint32_t>(random_u64());
+    if (file_ != 0) self_ = file_ | (self_ & ~kFileBits);
     if (turn.holder.load() == self_)
         return turn.since_ns.store(boot_now().ns, std::memory_order_relaxed);
     ours_ = enter(turn);

@@ -8,6 +8,9 @@
 // Other writers take the turn only if they starve: a writer that never pauses has WRITE again long
 // before a sleeping one wakes up. All writers wait for such a turn.
 //
+// In a group, only starving writers take a turn. Files share the turns, so the holder's number
+// names its file, and the writers of other files do not wait.
+//
 // The turn is advice, not a lock. No writer waits longer than a millisecond. A holder that keeps
 // the turn longer (in a long transaction, or killed) is passed over.
 #pragma once
@@ -24,6 +27,8 @@ class WriterTurn {
     static constexpr Nanos kLongest = std::chrono::milliseconds(1);
     static constexpr Nanos kStarvedAfter = std::chrono::milliseconds(50);
 
+    // In a group, the other functions need this turn.
+    ControlTurn& in_group(const Control& control, uint64_t inode);
     // Before a READ lock is taken. `pipelined`: the next commit will be pipelined.
     void about_to_read(ControlTurn& turn, bool pipelined);
     // After the READ lock is given back. SQLite also does so a few times before it writes.
@@ -41,9 +46,11 @@ class WriterTurn {
     bool is_ours() const { return ours_; }
 
   private:
+    bool is_held_for_file(const ControlTurn& turn) const;
     bool enter(ControlTurn& turn) const;
     void leave(ControlTurn& turn);
 
+    uint32_t file_ = 0;         // the upper bits of `self_`; 0: not in a group
     uint32_t self_ = 0;         // random, not 0
     bool writes_next_ = false;  // guessed from the last transaction
     bool ours_ = false;
