@@ -19,17 +19,21 @@
 namespace tanist {
 namespace {
 
-// This many parts are read at once, to use several processors and to hide a server's latency.
-constexpr size_t kBasePartsAhead = 4;
-constexpr size_t kLogFilesAhead = 16;
+// Parts are read ahead, to use several processors and to hide a server's latency.
+constexpr size_t kPartsAhead = 16;
+constexpr uint64_t kBytesAhead = 4 * kPartBytesMax;
 
 // Runs produce(0), produce(1), … on other threads, and gives the results to `consume` in order.
+// `bytes` has an entry for each: the memory that it takes at most.
 template <class Produce, class Consume>
-Status in_order(size_t count, size_t ahead, Produce produce, Consume consume) {
+Status in_order(const std::vector<uint64_t>& bytes, Produce produce, Consume consume) {
     std::deque<std::future<decltype(produce(0))>> begun;
-    for (size_t done = 0; done < count; ++done, begun.pop_front()) {
-        while (begun.size() < std::min(ahead, count - done)) {
-            begun.push_back(std::async(produce, done + begun.size()));
+    uint64_t ahead = 0;
+    for (size_t done = 0, next = 0; done < bytes.size();
+         ahead -= bytes[done++], begun.pop_front()) {
+        for (; next < bytes.size() && begun.size() < kPartsAhead && ahead < kBytesAhead; ++next) {
+            begun.push_back(std::async(produce, next));
+            ahead += bytes[next];
         }
         TANIST_TRY(consume(done, begun.front().get()));
     }
@@ -47,7 +51,8 @@ class Replay {
         TANIST_TRY(out_.truncate(0));
         TANIST_TRY(out_.allocate(plan_.base.bytes));
         TANIST_TRY(in_order(
-            plan_.base.parts, kBasePartsAhead, [&](size_t index) { return copy_part(index); },
+            std::vector<uint64_t>(plan_.base.parts, kPartBytesMax),
+            [&](size_t index) { return copy_part(index); },
             [&](size_t, Result<uint64_t> bytes) {
                 return bytes ? advance(*bytes) : bytes.error();
             }));
@@ -65,8 +70,11 @@ class Replay {
                 db_bytes = uint64_t{record.db_pages} * record.page_bytes;
                 return out_.write_at(uint64_t{page.value - 1} * record.page_bytes, image);
             }};
+        std::vector<uint64_t> first_parts;
+        for (const ArchivedFile& file : plan_.logs)
+            first_parts.push_back(std::min<uint64_t>(file.bytes, kPartBytesMax));
         TANIST_TRY(in_order(
-            plan_.logs.size(), kLogFilesAhead,
+            first_parts,
             [&](size_t index) { return history_.read_part(plan_.logs[index].part_name(0)); },
             [&](size_t index, Result<PartReader> first) -> Status {
                 const ArchivedFile& file = plan_.logs[index];
