@@ -1,6 +1,7 @@
 #include "extension/brake.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "extension/database_file.h"
 #include "replicator/members/member_list.h"
@@ -36,6 +37,12 @@ bool has_replicas(const DatabaseFile& file) {
     return !members || !std::ranges::all_of(*members, &Member::witness);
 }
 
+// In a group, the commits of this database that the packer cannot take at once.
+AtRisk find_unpacked(DatabaseFile& file, const std::optional<VisibleWal>& wal, Instant now) {
+    if (!file.in_group() || !wal || !file.control.has_working_packer(now)) return {};
+    return file.unpacked.at_risk(file.layout, file.control, file.name_in_group, *wal, now);
+}
+
 }  // namespace
 
 void record_commit_for_brake(DatabaseFile& file, uint32_t frames) {
@@ -62,11 +69,21 @@ int brake(DatabaseFile& file) {
     if (!has_replicas(file)) return SQLITE_OK;
     const Instant deadline = boot_now() + kPatience;
     bool slowed = false;
+    bool has_asked = false;
+    AtRisk unpacked;
     while (true) {
         if (is_waived(file.control, kRuleOfMaxLag)) return SQLITE_OK;
         const uint32_t tick = file.control->ack_tick.load(std::memory_order_seq_cst);
-        const uint32_t used =
-            used_percent(bound, file.control.at_risk(visible_wal(file), boot_now()));
+        const Instant now = boot_now();
+        const std::optional<VisibleWal> wal = visible_wal(file);
+        const AtRisk logged = file.control.at_risk(wal, now);
+        unpacked = find_unpacked(file, wal, now);
+        const uint32_t used = used_percent(bound, {.bytes = logged.bytes + unpacked.bytes,
+                                                   .commits = logged.commits + unpacked.commits,
+                                                   .age = std::max(logged.age, unpacked.age)});
+        // The packer prefers a file for which a program has asked. Nobody needs the answer.
+        if (used_percent(bound, unpacked) >= kSlowFrom && !std::exchange(has_asked, true))
+            file.ask_packer(false);
         if (used < kSlowFrom || (used < 100 && slowed)) return SQLITE_OK;
         const Nanos left = deadline - boot_now();
         if (used < 100) {
@@ -80,6 +97,11 @@ int brake(DatabaseFile& file) {
                          [&](Nanos pause) { file.control.wait_acks(tick, pause, false); });
     }
     file.ensure_engine();
+    if (used_percent(bound, unpacked) >= kSlowFrom) {
+        file.last_error = "more than max_lag of " + file.opened_as +
+                          " is not packed yet; if that lasts, see: tanist status";
+        return SQLITE_BUSY;
+    }
     if (file.control->commit_policy.load() != 0 && pack(bound) != file.control->max_lag.load())
         report_policy(file.control, {.rule = kRuleOfMaxLag}, boot_now());
     file.last_error = "more than max_lag of " + file.layout.db +

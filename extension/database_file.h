@@ -23,6 +23,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/group/unpacked_files.h"
 #include "replicator/shm/pack_request.h"
 
 struct sqlite3;
@@ -98,6 +99,7 @@ struct DatabaseFile {
     uint64_t obeyed_lag = 0;
     std::optional<uint32_t> outdated_rule;  // rules_published, if `settings` has a newer rule
     CommitWait commits;
+    UnpackedEntry unpacked;
     UnsummedFrames unsummed;
     WriteVersion write_version;
     sqlite3_file* real_file = nullptr;  // the database in the VFS beneath

@@ -157,11 +157,12 @@ void Packer::run() {
 
 bool Packer::is_overdue() const { return boot_now() - awake_from_.load() > kOverdueAfter; }
 
-// New connections need both files, and a cleaner of old files may remove them.
+// New connections need these files, and a cleaner of old files may remove them.
 Status Packer::restore_own_files() {
     if (control_.was_removed()) return ok_status();  // this daemon ends or starts again
     if (!path_exists(layout_.requests()))
         requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
+    if (!path_exists(layout_.unpacked())) control_->unpacked_hash.store(0);
     if (pack_) TANIST_TRY(remove_path(layout_.dropped()));  // a round has stored the patterns
     return watch_.patterns().restore(layout_);
 }
@@ -235,6 +236,7 @@ bool Packer::listen() {
             const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
             work.overwritten = stamp && *stamp != ledger_.get(change.name).place.stamp;
         }
+        if (work.reported_since.ns == 0) work.reported_since = work.changed_at;
         if (change.is_of_name) arrivals_.insert(change.name);
         if (!work.has_commits && !change.is_of_name && !change.bypasses_sqlite && !work.overwritten)
             work.has_commits = ledger_.files().contains(change.name);
@@ -291,6 +293,7 @@ void Packer::show() {
     }
     shown.pending.store(pending);
     shown.pending_since_ns.store(oldest.ns);
+    show_unpacked();
 }
 
 Status Packer::open_pack() {

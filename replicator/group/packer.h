@@ -95,8 +95,9 @@ class Packer {
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
         Instant changed_at;
-        Instant pending_since;  // zero: the pack has every change that was reported
-        int64_t saved_tag = 0;  // see save_lost()
+        Instant pending_since;   // zero: the pack has every change that was reported
+        Instant reported_since;  // the same, but a scan does not count
+        int64_t saved_tag = 0;   // see save_lost()
         std::future<Result<int64_t>> saving;
         Instant committed_at;
         Instant failing_since;  // zero: the last try succeeded
@@ -145,6 +146,7 @@ class Packer {
     Status check_directory(const std::string& directory) const;
     Status refuse_unpacked_commits();
     Status take_backlog();
+    void show_unpacked();
     void compare_stamps();
     void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
@@ -218,6 +220,7 @@ class Packer {
     std::vector<uint32_t> tickets_;  // to answer after this round
     Instant scan_due_;
     Instant stamps_due_;
+    Instant unpacked_shown_at_;
     Instant not_before_;                     // the pack has failed
     std::optional<Instant> unmarked_since_;  // each round behind the closed gate has failed
     StepWindow long_steps_;

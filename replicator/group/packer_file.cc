@@ -454,7 +454,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     work.failing_since = {};
     work.broken_reads = work.damaged_tries = 0;
     work.overwritten &= work.changed;
-    work.pending_since = work.changed ? view.place().seen : Instant();
+    work.reported_since = work.pending_since = work.changed ? view.place().seen : Instant();
     ledger_.set_problem(name, ok_status());
     if (!stays && !draining_) view.close();
     if (work.changed) return ok_status();
@@ -553,7 +553,8 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
     // A file that never was a database has no commits at risk.
-    if (error.code == Errc::invalid && ledger_.get(name).tag == 0) work.pending_since = {};
+    if (error.code == Errc::invalid && ledger_.get(name).tag == 0)
+        work.reported_since = work.pending_since = {};
     work.changed = true;
     work.due = next_poll(work.failing_since);
     if (boot_now() - work.failing_since < kReportAfter) return;

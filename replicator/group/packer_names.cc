@@ -2,12 +2,14 @@
 #include <algorithm>
 
 #include "replicator/base/background_pause.h"
+#include "replicator/base/hash.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/packer.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
+#include "replicator/shm/group/unpacked_files.h"
 
 namespace tanist {
 namespace {
@@ -15,6 +17,8 @@ namespace {
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
 constexpr Nanos kStampsEvery = 1s;
+constexpr Nanos kUnpackedCountsAfter = 250ms;  // without a long job
+constexpr Nanos kUnpackedPauseForEach = 20us;
 constexpr Nanos kComparisonLongest = 2ms;  // between two rounds
 constexpr Nanos kComparisonPauseMost = 1s;
 constexpr uint32_t kComparisonBytes = 256u << 10;
@@ -213,6 +217,34 @@ Status Packer::take_backlog() {
         ++jobs;
     }
     return ok_status();
+}
+
+// If thousands of files wait, most rounds leave the list as it is.
+void Packer::show_unpacked() {
+    const Instant now = boot_now();
+    if (now - unpacked_shown_at_ < kUnpackedPauseForEach * std::ssize(work_)) return;
+    unpacked_shown_at_ = now;
+    std::vector<UnpackedFile> files;
+    for (const auto& [name, work] : work_) {
+        const bool waits = work.changed && now - work.reported_since >= kUnpackedCountsAfter;
+        if ((!work.job && !waits) || work.reported_since.ns == 0 || behind_.contains(name))
+            continue;
+        const KnownFile known = ledger_.get(name);
+        const FilePlace& seen = work.job ? work.view.place() : known.place;
+        uint64_t bytes = work.job ? work.job->unpacked_bytes(work.view) : 0;
+        // A checkpoint may have ended a WAL that the packer could not read.
+        if (!work.job && ledger_.problems().contains(name)) {
+            const Result<FileStamp> file = stamp_of(layout_.path_of(name));
+            if (file && *file != seen.stamp) bytes = file->bytes;
+        }
+        const WalIndexHeader& wal = seen.wal;
+        files.push_back({hash64(view_of(name)),
+                         work.reported_since,
+                         work.job || known.tag != tag_of_earlier_boot(known.tag),
+                         {wal.change, wal.salt.salt1, wal.salt.salt2, wal.max_frame},
+                         bytes});
+    }
+    publish_unpacked(layout_, control_, files);
 }
 
 // A directory's watch reports no write through a mapping, or through a hard link elsewhere. It does

@@ -60,6 +60,7 @@
 //   patterns      which files belong to the group           config/patterns.h
 //   requests      FIFO: waiting commits name their file     shm/pack_request.h
 //   ledger        which state of the pack each file had     group/ledger.h
+//   unpacked      the files that count for max_lag          shm/group/unpacked_files.h
 //   problems      the files that are not up to date         group/ledger.h
 //   follows       the pack is the truth, not the files      group/unpacker.h
 //   doubted       replica: files that must be saved first   group/unpacker.h
@@ -153,6 +154,7 @@ struct Layout {
     std::string dropped() const { return directory + "/dropped"; }
     std::string requests() const { return directory + "/requests"; }
     std::string ledger() const { return directory + "/ledger"; }
+    std::string unpacked() const { return directory + "/unpacked"; }
     std::string problems() const { return directory + "/problems"; }
     std::string follows() const { return directory + "/follows"; }
     std::string differing() const { return directory + "/differing"; }

@@ -185,6 +185,7 @@ class Control {
     Nanos ship_stall(Instant now) const;
     // False: the log has the commits of ControlUncaptured as records, or a replica has their GAP.
     bool counts_uncaptured() const;
+    bool has_working_packer(Instant now) const;
     bool has_running_engine() const;  // it may be stopped or hang
     // For a log whose records the earlier engines' counts do not describe.
     void forget_risk();
@@ -239,7 +240,6 @@ class Control {
     ProgramSync oldest_program_sync();
 
   private:
-    bool has_working_packer(Instant now) const;
     void unmap();
     Status check_size_limit(uint64_t bytes) const;
     ControlBlock* block_ = nullptr;

@@ -245,3 +245,42 @@ def an_application_without_a_control_block_must_open_again_after_a_time_as_a_rep
         lab.must('switchover', 'a/x.db'), run('b/x.db', 'DELETE FROM t; INSERT INTO t VALUES(7)'), shows('a/x.db', 7)
         lab.must('switchover', 'b/x.db')
     assert 'readonly' in write_without_control_block_after(lab, there_and_back)
+
+
+def stop_packing_of_subdirectory(lab, max_lag):
+    os.mkdir('a/s'), create('a/s/x.db'), create('a/y.db'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db')
+    lab.cluster(max_lag=max_lag), shows('b/s/x.db'), subprocess.run(['cp', '-a', 'a/s', 'new'], check=True)
+    os.rename('a/s', 'old'), os.rename('new', 'a/s')
+    eventually(lambda: 'not the directory' in lab.problems('a'))
+
+
+def is_braked(db):
+    return failure(db.execute('PRAGMA busy_timeout=0'), 'INSERT INTO t VALUES(1)') == sqlite3.SQLITE_BUSY
+
+
+@case
+def max_lag_counts_the_unpacked_commits_of_a_database_against_its_own_writers(lab):
+    stop_packing_of_subdirectory(lab, '20 commits'), (db := lab.connect('a/s/x.db'))
+    eventually(lambda: is_braked(db)), (other := lab.connect('a/y.db'))
+    assert 'is not packed yet' in str(db.execute('PRAGMA tanist_status').fetchall())
+    [insert(other, value) for value in range(100)], shows('b/y.db', *range(100))
+    pathlib.Path('a/s/.group-accept').touch(), eventually(lambda: not is_braked(db))
+
+
+@case
+def max_lag_as_a_time_counts_the_unpacked_commits_of_earlier_connections(lab):
+    stop_packing_of_subdirectory(lab, '300ms'), eventually(lambda: is_braked(lab.connect('a/s/x.db')))
+    insert(lab.connect('a/y.db'), 1), lab.connect('a/new.db').execute('CREATE TABLE t(v)')
+
+
+@case
+def max_lag_holds_after_a_cleaner_has_removed_the_list_of_unpacked_databases(lab):
+    stop_packing_of_subdirectory(lab, '300ms'), eventually(lambda: is_braked(lab.connect('a/s/x.db')))
+    os.remove('a/.group-tanist/unpacked'), eventually(lambda: is_braked(lab.connect('a/s/x.db')))
+
+
+@case
+def max_lag_bounds_what_a_bulk_load_of_a_group_can_lose(lab):
+    create('a/x.db'), lab.cluster(max_lag='4MB'), (db := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
+    [db.execute('INSERT INTO ballast VALUES(randomblob(1000000))') for _ in range(40)], lab.fail_over()
+    assert lab.connect('b/x.db').execute('SELECT count(*) FROM ballast').fetchone()[0] >= 34
