@@ -22,6 +22,7 @@ namespace tanist {
 namespace {
 
 const sqlite3_api_routines* host_api = nullptr;
+int (*configure)(int, ...) = nullptr;
 sqlite3_mutex* (*allocate_mutex)(int) = nullptr;
 int (*start_mutexes)() = nullptr;
 int (*end_mutexes)() = nullptr;
@@ -52,7 +53,7 @@ void start_once() noexcept {
 // The first request for SQLITE_MUTEX_STATIC_MAIN comes from sqlite3_initialize, with no lock held.
 // Later requests may come from a holder of that mutex, so only the first one may register.
 sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
-    if (id == SQLITE_MUTEX_STATIC_MASTER) start_once();
+    if (id == SQLITE_MUTEX_STATIC_MASTER && uses_our_mutexes) start_once();
     return allocate_mutex(id);
 }
 
@@ -63,8 +64,12 @@ int start_allocator_and_start(void* data) noexcept {
     return SQLITE_OK;
 }
 
+// A program may have wrapped these methods. A start inside that wrapper would call it again.
 int start_mutexes_and_note() noexcept {
-    uses_our_mutexes = true;
+    sqlite3_mutex_methods now{};
+    if (!uses_our_mutexes && configure(SQLITE_CONFIG_GETMUTEX, &now) == SQLITE_OK &&
+        now.xMutexAlloc == allocate_mutex_and_start)
+        uses_our_mutexes = true;
     return start_mutexes();
 }
 
@@ -140,6 +145,7 @@ void preload() {
     host.shutdown();
     host.config(SQLITE_CONFIG_GETMUTEX, &methods);
     if (methods.xMutexAlloc == nullptr) return;
+    configure = host.config;
     allocate_mutex = std::exchange(methods.xMutexAlloc, allocate_mutex_and_start);
     start_mutexes = std::exchange(methods.xMutexInit, start_mutexes_and_note);
     end_mutexes = std::exchange(methods.xMutexEnd, end_mutexes_and_forget);
