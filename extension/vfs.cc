@@ -45,8 +45,19 @@ int file_close(sqlite3_file* file) noexcept {
     forget_database(file);
     return rc;
 }
+
+int refuse_barred(DatabaseFile& db, int code) noexcept {
+    return guarded(code, [&] {
+        log_line(db, db.last_error = db.opened_as +
+                                     " is replicated and cannot be used in locking_mode=EXCLUSIVE; "
+                                     "open it again, in locking_mode=NORMAL");
+        return code;
+    });
+}
+
 int file_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noexcept {
-    if (database(file).journal == Journal::barred) return SQLITE_IOERR_READ;
+    if (database(file).journal == Journal::barred)
+        return refuse_barred(database(file), SQLITE_IOERR_READ);
     const int rc = real_of(file)->pMethods->xRead(real_of(file), out, count, offset);
     if (rc == SQLITE_OK) WriteVersion::show_from_database(out, count, offset);
     return rc;
@@ -81,7 +92,7 @@ constexpr sqlite3_io_methods kPlainMethods = {
 int file_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
     if (database(file).journal == Journal::barred) {
         database(file).commits.asked();
-        return kNotConfirmed;
+        return refuse_barred(database(file), kNotConfirmed);
     }
     return guarded(SQLITE_IOERR, [&] {
         if (const int rc = database(file).commits.before_write_back(database(file));

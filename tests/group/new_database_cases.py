@@ -153,3 +153,16 @@ def a_switch_to_wal_mode_that_must_wait_leaves_no_complaint_in_the_status(lab):
         assert failure(db, 'INSERT INTO t VALUES(1)') == sqlite3.SQLITE_BUSY
     insert(db, 1)
     assert not lab.must('status', 'a')['application']
+
+
+@case
+def a_new_database_that_is_attached_in_exclusive_mode_says_why_it_fails(lab):
+    create(A), lab.cluster(), lab.connect(A)
+    db = sqlite3.connect(':memory:', isolation_level=None).executescript(f"PRAGMA locking_mode=EXCLUSIVE; ATTACH '{NEW}' AS new; CREATE TABLE new.t(v)")
+    assert failure(db, 'INSERT INTO t VALUES(1)') and 'locking_mode=NORMAL' in str(lab.must('status', 'a')['application'])
+
+
+@case
+def a_waiting_first_commit_to_two_new_databases_says_why_it_fails(lab):
+    create(A), lab.cluster(ack='durable:1'), (db := lab.connect(NEW)).executescript("ATTACH 'a/other.db' AS other; BEGIN IMMEDIATE")
+    assert failure(db, 'COMMIT') and 'journal_mode=WAL for each new file' in str(lab.must('status', 'a')['application'])
