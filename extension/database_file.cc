@@ -521,6 +521,8 @@ Status activate_files(DatabaseFile& file) {
     }
     file.elects = has_voters(file.layout, members);
     if (file.control) prefer_rule_of_files(file);
+    if (const uint64_t bytes = file.control ? file.control->wal_bytes_max.load() : 0)
+        file.settings.wal_bytes_max = bytes;
     if (!file.in_group()) file.has_lost_name();  // a chroot may follow, and then needs the answer
     file.active = true;
     active_files.fetch_add(1);
@@ -539,18 +541,21 @@ Status activate(sqlite3* db, DatabaseFile& file) {
                          "open this one with archive=off or an archive of its own"};
     }
     if (!file.writable || file.active) return ok_status();
-    // The engine of a group restarts no WAL, so SQLite must cut one that has outgrown its bound.
-    const std::string limit = std::to_string(file.settings.wal_bytes_max);
-    if (file.in_group())
-        sqlite3_exec(db, ("PRAGMA main.journal_size_limit=" + limit).c_str(), nullptr, nullptr,
-                     nullptr);
+    if (!file.in_group()) {
+        if (file.node_role != Role::replica) TANIST_TRY(open_wal(db, file));
+        return activate_files(file);
+    }
     // A group needs no open WAL. If an unused connection held locks, a child of fork() would seem
     // to hold them, too. The parent's close would then delete the WAL under that child.
     // The switch comes now, because the first statements of a pool would collide in it.
-    if (file.node_role != Role::replica && !file.in_group()) TANIST_TRY(open_wal(db, file));
-    if (file.node_role != Role::replica && file.in_group() && file.lock_level == SQLITE_LOCK_NONE)
+    if (file.node_role != Role::replica && file.lock_level == SQLITE_LOCK_NONE)
         turn_to_wal(file, file.real_file);
-    return activate_files(file);
+    TANIST_TRY(activate_files(file));
+    // The engine of a group restarts no WAL, so SQLite must cut one that has outgrown its bound.
+    const std::string limit = std::to_string(file.settings.wal_bytes_max);
+    sqlite3_exec(db, ("PRAGMA main.journal_size_limit=" + limit).c_str(), nullptr, nullptr,
+                 nullptr);
+    return ok_status();
 }
 
 bool with_database(sqlite3* db, const char* schema, DatabaseUse use) {

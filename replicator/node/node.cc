@@ -198,6 +198,10 @@ Status Node::start_threads() {
     keep_replica_rule();
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
     check_given_path();
+    const Settings& own = options_.settings;
+    const bool is_given =
+        !options_.stands_in && own.in_file && own.in_file->wal_bytes_max != own.wal_bytes_max;
+    control_->wal_bytes_max.store(is_given ? own.wal_bytes_max : 0);
     note_service_settings();
     open_admin_socket();
     thread_ = std::thread([this] { run(); });

@@ -284,3 +284,9 @@ def max_lag_bounds_what_a_bulk_load_of_a_group_can_lose(lab):
     create('a/x.db'), lab.cluster(max_lag='4MB'), (db := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
     [db.execute('INSERT INTO ballast VALUES(randomblob(1000000))') for _ in range(40)], lab.fail_over()
     assert lab.connect('b/x.db').execute('SELECT count(*) FROM ballast').fetchone()[0] >= 34
+
+
+@case
+def a_connection_takes_the_wal_bound_of_the_service(lab):
+    create('a/x.db'), lab.must('init', 'a'), lab.start('a', '--wal-bytes-max', '2MiB')
+    assert lab.connect('a/x.db').execute('PRAGMA journal_size_limit').fetchall() == [(2 << 20,)]
