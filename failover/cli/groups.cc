@@ -99,13 +99,13 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     if (engine_lives(layout.ship_lock()))
         static_cast<void>(await_packer(linked_sqlite(), layout, options.only));
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
-    std::map<std::string, std::string> unchecked;
+    std::map<std::string, std::string> damaged, unchecked;
     for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
         // SQLite would join such a file with any WAL beside it.
         if (files.differing.contains(name)) continue;
         const Result<Integrity> found = find_damage(linked_sqlite(), layout.path_of(name));
         const std::string damage = found ? found->damage : found.error().message;
-        if (!damage.empty()) files.differing[name] = "integrity_check: " + damage;
+        if (!damage.empty()) damaged[name] = damage;
         if (found && !found->unchecked.empty()) unchecked[name] = found->unchecked;
     }
     const size_t equal = files.names.size() - files.differing.size();
@@ -113,12 +113,14 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     for (const std::string& name : files.locked) locked.insert(files.differing.extract(name));
     const Json json{{"compared", files.names.size() - locked.size()},
                     {"differing", files.differing},
+                    {"damaged", damaged},
                     {"uncompared", locked},
                     {"unchecked", unchecked}};
     if (options.json) return json;
     print_line(std::to_string(equal) + " of " + std::to_string(files.names.size()) +
                " databases here equal the pack; run this on each node to check its files");
     for (const auto& [name, why] : files.differing) print_line("  " + name + "  DIFFERS: " + why);
+    for (const auto& [name, why] : damaged) print_line("  " + name + "  integrity_check: " + why);
     for (const auto& [name, why] : locked) print_line("  " + name + "  not compared: " + why);
     for (const auto& [name, why] : unchecked) print_line("  " + name + "  not checked: " + why);
     return json;

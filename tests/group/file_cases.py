@@ -571,11 +571,11 @@ def verify_finds_a_file_that_differs_from_its_pack(lab):
     create('a/x.db', 1)
     create('a/y.db', 2)
     lab.cluster()
-    assert lab.must('verify', 'a', '--deep')['files'] == {'compared': 2, 'differing': {}, 'uncompared': {}, 'unchecked': {}}
+    assert lab.must('verify', 'a', '--deep')['files'] == {'compared': 2, 'differing': {}, 'damaged': {}, 'uncompared': {}, 'unchecked': {}}
     lab.kill('b')
     shutil.copy('b/y.db', 'b/x.db')
     assert list(lab.must('verify', 'b')['files']['differing']) == ['x.db']
-    assert lab.must('verify', 'b/y.db')['files'] == {'compared': 1, 'differing': {}, 'uncompared': {}, 'unchecked': {}}
+    assert lab.must('verify', 'b/y.db')['files'] == {'compared': 1, 'differing': {}, 'damaged': {}, 'uncompared': {}, 'unchecked': {}}
 
 
 @case

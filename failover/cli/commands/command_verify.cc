@@ -73,6 +73,7 @@ ExitCode code_of(const Json& report, const Integrity& found) {
 
 ExitCode with_files(ExitCode code, const Json& files) {
     if (!at(files, "differing").empty()) return kExitDiffers;
+    if (code != kExitDiffers && !at(files, "damaged").empty()) return kExitFailed;
     const bool all = at(files, "uncompared").empty() && at(files, "unchecked").empty();
     return code == kExitDone && !all ? kExitUnreachable : code;
 }
