@@ -143,7 +143,7 @@ Result<std::string> position_text(DatabaseFile& file) {
         {.name = file.name_in_group, .inode = file.id.inode, .is_for_position = true});
     const std::optional<Lsn> lsn = question.await(file.control, kPositionPatience);
     if (!lsn && file.role() == Role::replica) return position_text(file);
-    if (!lsn && file.engine_answers())
+    if (!lsn && file.engine_answers() && engine_sign(*file.control) != EngineSign::gone)
         return Error{Errc::unreachable,
                      file.opened_as + " is not replicated now; see: tanist status"};
     if (!lsn) return not_reachable(file);
