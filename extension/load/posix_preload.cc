@@ -17,6 +17,7 @@
 
 #include "extension/host/host.h"
 #include "extension/load/entry.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 namespace {
@@ -105,6 +106,21 @@ bool find(void* library, const char* name, Function& out) {
     return out != nullptr;
 }
 
+// The library that is loaded already, or that a later dlopen of the same name will find. If the
+// program exports another SQLite, the calls inside libsqlite3.so.0 would reach that one, and crash.
+// Null: that one is built in, or is a fork such as SQLCipher.
+void* open_sqlite() {
+    Dl_info exported{};
+    // No program takes this function's address, so it has no stub in the executable.
+    void* symbol = ::dlsym(RTLD_DEFAULT, "sqlite3_os_init");
+    if (symbol == nullptr || ::dladdr(symbol, &exported) == 0)
+        return ::dlopen("libsqlite3.so.0", RTLD_LAZY | RTLD_LOCAL);
+    void* by_soname = ::dlopen("libsqlite3.so.0", RTLD_LAZY | RTLD_NOLOAD);
+    if (by_soname != nullptr && ::dlsym(by_soname, "sqlite3_os_init") == symbol) return by_soname;
+    if (!base_name(exported.dli_fname).starts_with("libsqlite3")) return nullptr;
+    return ::dlopen(exported.dli_fname, RTLD_LAZY | RTLD_NOLOAD);
+}
+
 // Functions that sqlite3_api does not have, or that are needed before it is known.
 struct Host {
     int (*config)(int, ...);
@@ -115,8 +131,7 @@ struct Host {
     int (*auto_extension)(void (*)(void));
 
     bool load() {
-        // The library that is loaded already, or that a later dlopen of the same name will find.
-        void* library = ::dlopen("libsqlite3.so.0", RTLD_LAZY | RTLD_LOCAL);
+        void* library = open_sqlite();
         return library != nullptr && find(library, "sqlite3_config", config) &&
                find(library, "sqlite3_initialize", initialize) &&
                find(library, "sqlite3_shutdown", shutdown) && find(library, "sqlite3_open", open) &&
