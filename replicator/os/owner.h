@@ -3,6 +3,7 @@
 // the owner has.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -32,7 +33,7 @@ std::vector<char*> environment_for_daemon();
 
 // Makes the calling thread open and create files as the owner of the database while this object
 // lives. For code inside an application, whose process must keep its user. Does nothing unless the
-// process runs as root.
+// process runs as root. Afterwards the kernel makes no core dumps of that process.
 class ActingAsOwner {
   public:
     explicit ActingAsOwner(const std::string& db);
@@ -41,7 +42,12 @@ class ActingAsOwner {
     ActingAsOwner& operator=(const ActingAsOwner&) = delete;
 
   private:
+    using Capabilities = std::array<uint32_t, 6>;  // as capget(2) writes them
+    static Capabilities capabilities_now();
+
     bool changed_ = false;
+    Capabilities capabilities_before_{};
+    int death_signal_before_ = 0;
     uint32_t user_before_ = 0;
     uint32_t group_before_ = 0;
     std::vector<uint32_t> groups_before_;

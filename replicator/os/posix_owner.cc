@@ -1,7 +1,9 @@
 #include <grp.h>
+#include <linux/capability.h>
 #include <pwd.h>
 #include <sys/auxv.h>
 #include <sys/fsuid.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -175,6 +177,15 @@ std::vector<char*> environment_for_daemon() {
     return kept;
 }
 
+ActingAsOwner::Capabilities ActingAsOwner::capabilities_now() {
+    static_assert(sizeof(Capabilities) ==
+                  sizeof(__user_cap_data_struct) * _LINUX_CAPABILITY_U32S_3);
+    __user_cap_header_struct this_thread{_LINUX_CAPABILITY_VERSION_3, 0};
+    Capabilities sets{};
+    ::syscall(SYS_capget, &this_thread, sets.data());
+    return sets;
+}
+
 // If the owner is unknown, the thread acts as the user nobody, not as root.
 ActingAsOwner::ActingAsOwner(const std::string& db) {
     if (::geteuid() != 0) return;
@@ -183,6 +194,8 @@ ActingAsOwner::ActingAsOwner(const std::string& db) {
     if (owner == 0) return;
     const gid_t group = login_group_of(owner);
     groups_before_ = groups_now();
+    capabilities_before_ = capabilities_now();
+    ::prctl(PR_GET_PDEATHSIG, &death_signal_before_);
     // If a container forbids this, the process has no harmful group anyway.
     static_cast<void>(set_groups_of_thread({group}));
     group_before_ = static_cast<uint32_t>(::setfsgid(group));
@@ -195,6 +208,12 @@ ActingAsOwner::~ActingAsOwner() {
     ::setfsuid(user_before_);
     ::setfsgid(group_before_);
     static_cast<void>(set_groups_of_thread(groups_before_));
+    // The kernel has cleared that signal, and raised capabilities that the program may have
+    // dropped.
+    if (death_signal_before_ != 0) ::prctl(PR_SET_PDEATHSIG, death_signal_before_);
+    __user_cap_header_struct this_thread{_LINUX_CAPABILITY_VERSION_3, 0};
+    if (capabilities_now() != capabilities_before_)
+        ::syscall(SYS_capset, &this_thread, capabilities_before_.data());
 }
 
 bool exceeds_caller() { return ::getauxval(AT_SECURE) != 0; }

@@ -165,3 +165,23 @@ def the_preload_loads_no_second_sqlite_beside_an_exported_one(lab):
 def the_preload_serves_a_sqlite_with_another_soname(lab):
     create('a/x.db'), lab.cluster(), (preload := f"{copy_of_sqlite('libsqlite3.so.9')} {lab.build}/tanist.so")
     assert b'primary' in subprocess.check_output(['sqlite3', 'a/x.db', 'PRAGMA tanist_status'], env=dict(os.environ, LD_PRELOAD=preload))
+
+
+def as_root_with_few_rights(lab, path):
+    """Returns whether a write has kept the program's capabilities and its signal for the death of its parent."""
+    if os.geteuid() != 0:
+        raise Skipped('it must run as root')
+    return subprocess.check_output([sys.executable, '-c', f"""if 1:
+        from ctypes import *
+        libc, header, sets, signal = CDLL(None), (c_uint32 * 2)(0x20080522), (c_uint32 * 6)(), c_int()
+        rights = lambda: (libc.capget(header, sets), libc.prctl(GET_DEATH_SIGNAL := 2, byref(signal)), sets[0], signal.value)
+        rights(), sets.__setitem__(0, sets[0] & ~(MKNOD := 1 << 27)), libc.capset(header, sets), libc.prctl(SET_DEATH_SIGNAL := 1, 15)
+        before = rights()
+        __import__('sqlite3').connect('{path}').executescript('INSERT INTO t VALUES(1)'), print(rights() == before)"""],
+        env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so')) == b'True\n'
+
+
+@case
+def root_keeps_its_own_rights_beside_the_replicated_database_of_a_user(lab):
+    create('a/x.db'), os.chmod('.', 0o755), os.geteuid() or subprocess.run(['chown', '-R', '65534:65534', 'a']), lab.must('init', 'a/x.db')
+    assert as_root_with_few_rights(lab, 'a/x.db')
