@@ -439,6 +439,10 @@ bool DatabaseFile::application_waits() const {
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri) {
     auto file = std::make_unique<DatabaseFile>(path);
     const auto [in_uri, in_environment] = asked_to_replicate(uri);
+    if (!in_uri && !in_environment && !may_be_set_up(file->layout, last_given_name)) {
+        TANIST_TRY(refuse_unmet_uri(path, uri));
+        return std::unique_ptr<DatabaseFile>();
+    }
     const Result<uint32_t> user = acting_user() == 0 ? owner_of(path) : Result<uint32_t>(0);
     if (!user && user.error().code == Errc::refused) {
         if (in_uri || in_environment || path_exists(file->layout.directory) ||

@@ -69,6 +69,9 @@ struct GroupFile {
     Layout group;
     std::string name;
 };
+// False: neither the file nor a link on the way from `given_name` is near any file of Tanist. This
+// opens nothing, so root need not act as the owner.
+bool may_be_set_up(const Layout& file, const std::string& given_name);
 // The group whose patterns match the file, which need not exist. A file that is a node
 // itself belongs to no group.
 std::optional<GroupFile> find_group(const Layout& file);

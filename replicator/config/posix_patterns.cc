@@ -369,6 +369,20 @@ std::set<std::string> Patterns::directories() const {
     return directories;
 }
 
+bool may_be_set_up(const Layout& file, const std::string& given_name) {
+    if (path_exists(file.directory) || !link_target(file.directory).empty()) return true;
+    const std::vector<std::string> on_the_way = names_on_the_way(given_name);
+    NameSet names(on_the_way.begin(), on_the_way.end());
+    names.insert(file.db);
+    for (const std::string& name : names) {
+        if (path_exists(name + "-tanist") || path_exists(directory_part(name) + kMark)) return true;
+        for (size_t end = 0; (end = name.find('/', end + 1)) != std::string::npos;) {
+            if (path_exists(name.substr(0, end) + Layout::kPack + "-tanist")) return true;
+        }
+    }
+    return path_exists(given_name + "-tanist");
+}
+
 std::optional<GroupFile> find_group(const Layout& file) {
     // A failing disk must not take the file out of its group, and so out of the group's rule.
     const Result<FileStat> node = stat_path(file.node());

@@ -143,8 +143,8 @@ WRAPS_MUTEXES = """if 1:
 
 @case
 def a_preloaded_program_may_wrap_the_mutexes_of_sqlite(lab):
-    create('a/x.db'), lab.cluster()
-    assert 'primary' in subprocess.check_output([sys.executable, '-c', WRAPS_MUTEXES], text=True, env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so'))
+    create('a/x.db', 7), lab.cluster()
+    assert '7' in subprocess.check_output([sys.executable, '-c', WRAPS_MUTEXES], text=True, env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so'))
 
 
 def copy_of_sqlite(name):
@@ -167,6 +167,11 @@ def the_preload_serves_a_sqlite_with_another_soname(lab):
     assert b'primary' in subprocess.check_output(['sqlite3', 'a/x.db', 'PRAGMA tanist_status'], env=dict(os.environ, LD_PRELOAD=preload))
 
 
+@case
+def a_plain_database_may_have_the_longest_name(lab):
+    lab.connect('x' * 255).executescript('PRAGMA journal_mode=OFF; CREATE TABLE t(v)')
+
+
 def as_root_with_few_rights(lab, path):
     """Returns whether a write has kept the program's capabilities and its signal for the death of its parent."""
     if os.geteuid() != 0:
@@ -179,6 +184,12 @@ def as_root_with_few_rights(lab, path):
         before = rights()
         __import__('sqlite3').connect('{path}').executescript('INSERT INTO t VALUES(1)'), print(rights() == before)"""],
         env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so')) == b'True\n'
+
+
+@case
+def root_writes_a_plain_database_that_its_owner_cannot_reach(lab):
+    create('x.db'), os.geteuid() or os.chown('x.db', 65534, 65534)
+    assert as_root_with_few_rights(lab, 'x.db')
 
 
 @case
