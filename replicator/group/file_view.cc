@@ -30,14 +30,6 @@ constexpr int kIndexReadsMax = 100;
 constexpr Nanos kCountProvesFor = std::chrono::seconds(1);
 constexpr uint8_t kVersionWal = 2;
 
-// A WAL or a journal that SQLite would play into the database.
-bool is_hot(const std::string& path) {
-    const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    if (!file) return file.error().code != Errc::not_found;
-    uint8_t first[1] = {};
-    return !file->read_at(0, first) || first[0] != 0;
-}
-
 Status open_once(File& file, const std::string& path, File::Mode mode) {
     if (file.is_open()) return ok_status();
     Result<File> opened = File::open_unchecked(path, mode);
@@ -190,6 +182,11 @@ Status FileView::read_file_state(LockKind users) {
     page_bytes_ = page_bytes_in(header);
     if (users == LockKind::exclusive) return changed();
     if (!is_open_ && is_wal_mode_ && users == LockKind::shared) {
+        // A reader that cannot write the wal-index opens it, and leaves its recovery to others.
+        is_left_over_ = index_.is_open() && wal_.is_open() && !may_have_other_name(path_) &&
+                        is_open_elsewhere(index_.fd());
+        had_passive_reader_ |= is_left_over_;
+        if (is_left_over_) return changed();
         return refused(path_ +
                        " is open by another name, as after a rename or by a hard link; let that "
                        "program close the database");
@@ -218,6 +215,10 @@ Status FileView::read_file_state(LockKind users) {
 }
 
 bool FileView::has_other_users() const { return is_locked_by_other_process(file_, kDatabaseLocks); }
+
+bool FileView::has_passive_reader() const {
+    return had_passive_reader_ && has_other_users() && !may_have_other_name(path_);
+}
 
 bool FileView::has_blocking_checkpoint() const {
     return lock_on(index_, kCheckpointLock) != LockKind::none &&

@@ -75,6 +75,8 @@ class FileView {
     bool is_exclusive() const { return is_exclusive_; }
     bool is_closing() const { return lock_on(file_, kDatabaseLocks) == LockKind::exclusive; }
     bool has_other_users() const;
+    // A user cannot write the wal-index. After each close() the file would need keep() again.
+    bool has_passive_reader() const;
     // Others hold WRITE and CHECKPOINT. For a moment, a writer beside a passive checkpoint does,
     // too.
     bool has_blocking_checkpoint() const;
@@ -176,6 +178,7 @@ class FileView {
     bool is_wal_mode_ = true;
     bool is_open_ = false;
     bool is_left_over_ = false;
+    bool had_passive_reader_ = false;
     bool is_written_ = false;
     bool is_exclusive_ = false;
     bool file_was_read_ = false;

@@ -438,8 +438,9 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     }
     // A closed connection leaves only the stamp to prove that the file is unchanged.
     const bool is_settled = !view.is_written() && !view.is_exclusive() && view.place().stamp_counts;
-    const bool stays = view.is_kept() && view.bytes() >= limits::kLargeFileBytes &&
-                       !(work.is_written_back && is_settled);
+    const bool is_large = view.bytes() >= limits::kLargeFileBytes;
+    const bool stays = view.is_kept() && ((is_large && !(work.is_written_back && is_settled)) ||
+                                          view.has_passive_reader());
     // With an empty WAL, a close asks before it takes its lock.
     work.releases &= view.is_kept() ? stays && !view.has_other_users()
                                     : !view.place().stamp_counts &&

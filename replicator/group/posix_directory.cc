@@ -160,6 +160,13 @@ uint64_t allow_many_descriptors() {
     return ::setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
 }
 
+bool is_hot(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file) return file.error().code != Errc::not_found;
+    uint8_t first[1] = {};
+    return !file->read_at(0, first) || first[0] != 0;
+}
+
 Status check_group_directory(const std::string& directory) {
     // The extension finds a group by a file's real path.
     if (real_path(directory) != directory)
