@@ -9,6 +9,8 @@
 #include "extension/database_file.h"
 #include "extension/host/connection.h"
 #include "extension/pragmas.h"
+#include "replicator/config/node_file.h"
+#include "replicator/config/patterns.h"
 
 namespace tanist {
 namespace {
@@ -20,10 +22,22 @@ constexpr char kNotDirect[] =
     "a function of Tanist that sets or waits was called during another statement; call it by a "
     "SELECT of its own";
 
+// A reader passes the VFS if it cannot read the files of Tanist.
+Error why_not_ours(sqlite3* db) {
+    const char* path = sqlite3_db_filename(db, "main");
+    if (path == nullptr || *path == 0 || sqlite3_db_readonly(db, "main") != 1)
+        return refused(kNotReplicated);
+    const Layout layout(path);
+    const std::optional<GroupFile> group = find_group(layout);
+    const Result<NodeFile> node = read_node_file((group ? group->group : layout).node());
+    if (node || node.error().code == Errc::not_found) return refused(kNotReplicated);
+    return Error(node.error()).in("only the owner of the database may ask Tanist");
+}
+
 Result<std::string> ask_main(sqlite3* db, auto question) {
-    Result<std::string> answer = refused(kNotReplicated);
+    std::optional<Result<std::string>> answer;
     with_database(db, "main", [&](DatabaseFile& file) { answer = question(file); });
-    return answer;
+    return answer ? *answer : why_not_ours(db);
 }
 
 void give(sqlite3_context* context, const Result<std::string>& answer) {

@@ -6,6 +6,7 @@
 #include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
@@ -57,7 +58,10 @@ void keep_private(const File& opened) {
         if (kind != FTW_SL && kind != FTW_NS) ::chmod(path, one->st_mode & ALLPERMS & ~kOthersAny);
         return 0;
     };
-    if (is_volume) ::nftw((directory + "/.").c_str(), shut_others_out, kOpenDirectories, FTW_PHYS);
+    if (!is_volume) return;
+    ::nftw((directory + "/.").c_str(), shut_others_out, kOpenDirectories, FTW_PHYS);
+    note(NoteLevel::warning, "a group could write this directory, so all its files are private now",
+         {{"directory", opened.path()}});
 }
 
 }  // namespace
