@@ -21,6 +21,8 @@ constexpr const char* kRemedy = "; remove that file, and give its settings again
 constexpr std::string_view kFirstLine =
     "# Written by Tanist: these settings go before those of tanist.toml. Do not edit.\n";
 constexpr std::string_view kLastLine = "# end\n";
+// An earlier version has recorded no line of tanist.toml that has the default value.
+constexpr std::string_view kRecordsDefaults = "# tanist.toml had no other of these settings.\n";
 
 // Returns the file's text. "": there is no such file.
 Result<std::string> read_rule(const std::string& path) {
@@ -41,11 +43,18 @@ std::string line_of_file(const Settings& file, const std::string& name) {
     return "# tanist.toml had " + name + " = " + toml_quote(setting_text(file, name)) + "\n";
 }
 
+// A line that only spells the default out must not end an archive or its encryption.
+bool may_end_override(const Settings& file, const std::string& name) {
+    return setting_text(file, name) != setting_text({}, name) ||
+           (file.named.contains(name) && name != "archive" && !name.starts_with("encrypt_"));
+}
+
 Status apply_rule(const std::string& path, const std::string& rule, Names names,
                   Settings& settings) {
     const Result<std::vector<TomlEntry>> parsed = parse_toml(path, rule);
     if (!parsed) return Error{parsed.error().code, parsed.error().message + kRemedy};
     const std::vector<TomlEntry>& entries = *parsed;
+    const auto has = [&](std::string_view line) { return rule.find(line) != std::string::npos; };
     bool file_changed = false;
     for (const TomlEntry& entry : entries) {
         if (entry.key != kFileHashKey) continue;
@@ -57,9 +66,10 @@ Status apply_rule(const std::string& path, const std::string& rule, Names names,
         if (text == nullptr || std::find(names.begin(), names.end(), entry.key) == names.end()) {
             return toml_error(path, entry.line, "unknown field " + entry.key);
         }
-        const bool is_edited =
-            file_changed && rule.find(line_of_file(settings, entry.key)) == std::string::npos;
-        if (is_edited && setting_text(settings, entry.key) != setting_text({}, entry.key)) continue;
+        const bool is_default = setting_text(settings, entry.key) == setting_text({}, entry.key);
+        const bool is_edited = (is_default ? has(kRecordsDefaults) : file_changed) &&
+                               !has(line_of_file(settings, entry.key));
+        if (is_edited && may_end_override(settings, entry.key)) continue;
         TANIST_TRY(apply_setting(settings, entry.key, *text));
     }
     return ok_status();
@@ -175,8 +185,7 @@ std::string describe_overridden(const Layout& layout, const std::string& only) {
             const std::string in_file = setting_text(file_of(*settings), name);
             const std::string in_force = setting_text(*settings, name);
             if (in_file == in_force) continue;
-            const bool is_named =
-                in_file != setting_text({}, name) && (only.empty() || name == only);
+            const bool is_named = settings->named.contains(name) && (only.empty() || name == only);
             if (first.empty() && is_named)
                 first = name + " = " + toml_quote(in_force);
             else
@@ -198,7 +207,7 @@ std::string describe_service_rule(const Layout& layout) {
     for (const std::string name : kCommitSettings) {
         const std::string in_file = setting_text(file_of(*settings), name);
         const std::string in_force = setting_text(*settings, name);
-        if (in_file == in_force || in_file == setting_text({}, name)) continue;
+        if (in_file == in_force || !settings->named.contains(name)) continue;
         return name + " = " + toml_quote(in_force) +
                " goes before tanist.toml; it is from the service's --config, environment or "
                "options, so change it there, or remove its line from " +
@@ -256,9 +265,9 @@ Status keep_archive_rule(const Layout& layout, const Settings& settings) {
     std::string last_lines =
         kFileHashKey + (" = " + toml_quote(std::to_string(archive_settings_hash(file))) + "\n");
     for (const char* name : kArchiveSettings) {
-        if (setting_text(file, name) != setting_text({}, name))
-            last_lines += line_of_file(file, name);
+        if (file.named.contains(name)) last_lines += line_of_file(file, name);
     }
+    last_lines += kRecordsDefaults;
     return keep_lines(layout.archive_rule(), differences(kArchiveSettings, settings), last_lines);
 }
 

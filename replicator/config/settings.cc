@@ -433,6 +433,7 @@ Result<Settings> read_settings(const std::string& toml_path, Role role) {
         settings.commit.mode = CommitMode::pipelined;
     for (const TomlEntry& entry : entries) {
         TANIST_TRY(apply_entry(settings, toml_path, entry, role));
+        settings.named.insert(entry.key);
         if (std::ranges::count(kCommitSettings, entry.key) != 0) continue;
         settings.file_hash ^=
             static_cast<uint32_t>(hash64(view_of(entry.key + "=" + plain_text(entry.value))));

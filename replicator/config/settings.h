@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -95,7 +96,8 @@ struct Settings {
     std::chrono::milliseconds keep_removed = std::chrono::hours(1);
     // What tanist.toml had when it was read; null: it was not read. It may have changed since.
     std::shared_ptr<const Settings> in_file;
-    uint32_t file_hash = 0;  // of the entries of that file, without kCommitSettings
+    std::set<std::string> named;  // the keys of that file, also those with the default value
+    uint32_t file_hash = 0;       // of the entries of that file, without kCommitSettings
     // The file archive-rule as it was read; nothing: it was not read.
     std::optional<std::string> archive_rule;
     // The key as a daemon has read it at its start. Its file may have changed since.

@@ -314,3 +314,19 @@ def a_running_service_says_that_it_overrides_the_rule_of_the_settings_file(lab):
     create(A), lab.must('init', 'a'), lab.set('a', ack='durable:1')
     pathlib.Path('a.toml').write_text('[group]\npath = "a"\nack = "async"\n'), lab.serve('a', '--config', 'a.toml')
     assert 'ack = "async" goes before tanist.toml' in lab.must('status', 'a')['notice']
+
+
+@case
+def a_line_with_the_default_value_ends_a_remembered_setting_of_the_archive(lab):
+    create(A), lab.must('init', 'a'), lab.start('a', '--archive', 'archive', '--archive-every', '1h', '--encrypt-at-rest-key', '/key')
+    lab.stop('a'), lab.set('a', archive_every='10s', archive='off', encrypt_at_rest_key=''), lab.start('a')
+    rule = open('a/.group-tanist/archive-rule').read()
+    assert '"1h"' not in rule and '/archive"' in rule and '"/key"' in rule
+
+
+@case
+def a_running_service_says_that_it_overrides_a_line_with_the_default_value(lab):
+    create(A), lab.must('init', 'a'), lab.set('a', on_timeout='fail')
+    with unittest.mock.patch.dict(os.environ, TANIST_ON_TIMEOUT='degrade'):
+        lab.start('a')
+    assert 'on_timeout = "degrade" goes before tanist.toml' in lab.must('status', 'a')['notice']

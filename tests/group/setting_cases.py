@@ -73,7 +73,7 @@ def keep_of_an_option_is_remembered_beside_an_archive_of_the_file(lab):
 @case
 def keep_of_the_file_outranks_a_shorter_one_that_is_remembered(lab):
     create(A), lab.cluster('a'), restart(lab, 'a', '--archive', 'kept', '--keep', '2h'), lab.set('a', keep='30d'), restart(lab, 'a')
-    assert 'keep =' not in open('a/.group-tanist/archive-rule').read()
+    assert '\nkeep =' not in open('a/.group-tanist/archive-rule').read()
 
 
 @case
