@@ -1,5 +1,6 @@
 // The tasks of the unpacker: everything that reads or writes a database of the group.
 #include <algorithm>
+#include <cerrno>
 
 #include "replicator/group/unpacker.h"
 #include "replicator/os/clock.h"
@@ -23,7 +24,8 @@ constexpr size_t kDeletionsAtOnce = 32;
 // A view is refused while a reader is in the middle of its open.
 bool proves_nothing(const Error& error) {
     return error.code == Errc::busy || error.code == Errc::refused ||
-           error.code == Errc::not_found || lacks_descriptors(error);
+           error.code == Errc::not_found || error.os_code == EACCES ||
+           (may_be_transient(error) && error.os_code != EIO);
 }
 
 bool is_slow_to_close(const FileCopy& copy) {

@@ -44,6 +44,9 @@ class OwnedFd {
 // Returns `fd`, or a copy above 2 in its place; -1 with errno. A program may have closed its
 // standard streams, and still print.
 int above_standard_streams(int fd);
+// As openat(2), but it never waits for a FIFO. `waits`: up to 2 s for another process's lease, as
+// of a file server. The result is -1 with EWOULDBLOCK if that lease lasts.
+int open_after_lease(int directory, const char* name, int flags, bool waits);
 
 // Tells files apart while they are open. The inode alone does not, because a snapshot keeps it. A
 // boot or a mount may change the device, so never store this.
@@ -128,7 +131,7 @@ class File {
   private:
     File(int fd, const std::string& path) : fd_(fd), path_(path) {}
     static Result<File> open_at(int directory, const std::string& name, int flags,
-                                const std::string& path);
+                                const std::string& path, bool waits = true);
 
     OwnedFd fd_;
     std::string path_;

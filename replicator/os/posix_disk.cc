@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <ctime>
 
 #include "replicator/os/disk.h"
 
@@ -81,6 +82,18 @@ void overwrite_in_place(const File& empty) {
     if (!is_on_btrfs(empty) || ::ioctl(empty.fd(), FS_IOC_GETFLAGS, &flags) != 0) return;
     flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
     ::ioctl(empty.fd(), FS_IOC_SETFLAGS, &flags);
+}
+
+// The first try asks the holder to give the lease up.
+int open_after_lease(int directory, const char* name, int flags, bool waits) {
+    constexpr int kTries = 400;
+    constexpr timespec kPause{0, 5'000'000};
+    for (int tries = 1;; ++tries, ::nanosleep(&kPause, nullptr)) {
+        // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
+        const int fd = static_cast<int>(TEMP_FAILURE_RETRY(
+            ::openat(directory, name, flags | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600)));
+        if (fd >= 0 || errno != EWOULDBLOCK || !waits || tries == kTries) return fd;
+    }
 }
 
 bool set_attribute(int fd, const char* name, const std::string& value) {

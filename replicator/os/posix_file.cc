@@ -98,19 +98,17 @@ int above_standard_streams(int fd) {
 }
 
 Result<File> File::open_at(int directory, const std::string& name, int flags,
-                           const std::string& path) {
-    // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
-    flags |= O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
-    const int fd = above_standard_streams(
-        static_cast<int>(TEMP_FAILURE_RETRY(::openat(directory, name.c_str(), flags, 0600))));
+                           const std::string& path, bool waits) {
+    const int fd = above_standard_streams(open_after_lease(directory, name.c_str(), flags, waits));
     if (fd < 0 && errno == EPERM && (flags & O_NOATIME) != 0)
-        return open_at(directory, name, flags & ~O_NOATIME, path);
+        return open_at(directory, name, flags & ~O_NOATIME, path, waits);
     if (fd < 0) return os_error("open", path, errno);
     return File(fd, path);
 }
 
+// One database of a group must not delay the others, so this waits for no lease.
 Result<File> File::open_unchecked(const std::string& path, Mode mode) {
-    return open_at(AT_FDCWD, path, open_flags(mode), path);
+    return open_at(AT_FDCWD, path, open_flags(mode), path, false);
 }
 
 // A link's owner chooses its target, so the owner must be trusted. Both are read from one
@@ -365,7 +363,8 @@ bool lacks_descriptors(const Error& error) {
 }
 
 bool may_be_transient(const Error& error) {
-    return lacks_descriptors(error) || error.os_code == EIO || error.os_code == ENOMEM;
+    return lacks_descriptors(error) || error.os_code == EIO || error.os_code == ENOMEM ||
+           error.os_code == EWOULDBLOCK;
 }
 
 // If permission is missing, returns true. Opening the file then fails with the reason.

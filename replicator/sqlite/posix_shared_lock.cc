@@ -99,7 +99,7 @@ class KeptDescriptors {
             if (::fcntl(stream, F_GETFD) < 0)
                 placeholders.emplace_back(::open("/", O_PATH | O_CLOEXEC));
         }
-        const int fd = ::open(path.c_str(), access | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        const int fd = open_after_lease(AT_FDCWD, path.c_str(), access, true);
         if (fd >= 0) all_.push_back(fd);
         return fd;
     }
