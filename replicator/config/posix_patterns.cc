@@ -440,7 +440,8 @@ Status refuse_part_of_group(const Layout& layout) {
                    std::ranges::any_of(patterns.directories(),
                                        [&](const auto& one) { return one.starts_with(inner); });
         });
-    if (!outer) return refuse_hidden_group(layout);
+    // A group that has lost its patterns matches its own pack.
+    if (!outer || outer->group.db == layout.db) return refuse_hidden_group(layout);
     return refused(layout.root() + " is in the patterns of a group; name that group's directory: " +
                    outer->group.root());
 }

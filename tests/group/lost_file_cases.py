@@ -89,3 +89,10 @@ def a_replica_applies_no_commit_to_a_removed_wal(lab):
     for value, ends in enumerate((['-wal', '-shm'], ['-wal'], ['-shm'])):
         insert(db, -1), [pathlib.Path('b/x.db' + end).unlink(True) for end in ends], insert(db, value)
         assert values('b/x.db') == values('a/x.db')
+
+
+@case
+def a_group_without_its_state_files_is_not_taken_for_a_part_of_itself(lab):
+    create('a/x.db', 1), lab.cluster(), lab.kill('a')
+    [os.remove('a/.group-tanist/' + name) for name in 'node patterns identity members tanist.toml ledger'.split()]
+    assert 'in the patterns of a group' not in str(lab.tanist('status', 'a')) + str(lab.tanist('init', 'a'))
