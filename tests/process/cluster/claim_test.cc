@@ -352,6 +352,7 @@ TEST_CASE_FIXTURE(Trio, "claim: a primary gives no key a right on a node that in
 TEST_CASE_FIXTURE(Promotion, "claim: a candidate that dies with only its own vote deposes nobody") {
     played->before_answer = [&](Epoch) { ::kill(trio.b.daemon.pid(), SIGKILL); };
     REQUIRE(promote().code != 0);
+    trio.b.daemon.kill();  // waits for its end
     trio.b.start(trio.dir);
     trio.a.start(trio.dir);
     CHECK(trio.a.writes());
