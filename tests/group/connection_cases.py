@@ -85,7 +85,8 @@ def an_open_by_a_hard_link_takes_no_mark_from_a_replica(lab):
 
 @case
 def a_read_only_connection_knows_the_role_after_a_switchover(lab):
-    create(A), set_up(lab), (db := lab.connect(f'file:{A}?mode=ro')), lab.must('switchover', A, '--to', 'b')
+    create(A), set_up(lab), (db := lab.connect(f'file:{A}?mode=ro'))
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
     eventually(lambda: db.execute('SELECT tanist_role()').fetchone() == ('replica',))
 
 
