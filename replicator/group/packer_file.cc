@@ -81,14 +81,14 @@ void report_checksums(Control& control, FileView& view, const std::string& name)
         control.set_notice(Topic::checksums, checksums_at_risk(name));
 }
 
-// True if another file has taken the path, and the known file's WAL is still there. A WAL that was
-// copied with its database has the same salts, but another identity.
+// True if another file has taken the path, and the known file's WAL is still there. A copied WAL
+// has the same salts, but another identity. SQLite discards the WAL of an empty file.
 Result<bool> is_beside_former_wal(const std::string& path, const FilePlace& known) {
     const Result<FileStamp> file = stamp_of(path);
     const Result<FileStamp> wal = file ? stamp_of(path + "-wal") : file;
     if (!wal) return wal.error().code == Errc::not_found ? Result<bool>(false) : wal.error();
-    if (file->identity() == known.stamp.identity() || wal->identity() != known.wal_identity)
-        return false;
+    const bool is_other = file->bytes != 0 && file->identity() != known.stamp.identity();
+    if (!is_other || wal->identity() != known.wal_identity) return false;
     const File opened = TANIST_TRY(File::open_unchecked(path + "-wal", File::Mode::read));
     uint8_t bytes[kWalHeaderBytes] = {};
     TANIST_TRY(opened.read_at(0, bytes));

@@ -166,3 +166,12 @@ def a_new_database_that_is_attached_in_exclusive_mode_says_why_it_fails(lab):
 def a_waiting_first_commit_to_two_new_databases_says_why_it_fails(lab):
     create(A), lab.cluster(ack='durable:1'), (db := lab.connect(NEW)).executescript("ATTACH 'a/other.db' AS other; BEGIN IMMEDIATE")
     assert failure(db, 'COMMIT') and 'journal_mode=WAL for each new file' in str(lab.must('status', 'a')['application'])
+
+
+@case
+def an_empty_file_beside_the_wal_of_a_dropped_database_is_no_damage(lab):
+    create(A), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
+    with lab.hanging_thread('a', 'pack'):
+        lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove(A), pathlib.Path(A).touch()
+    eventually(lambda: 'is empty' in str(lab.databases('a'))), create(A, 2), shows('b/x.db', 2)
+    assert 'may be damaged' not in lab.must('status', 'a')['notice']
