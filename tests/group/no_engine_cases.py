@@ -153,7 +153,8 @@ def a_failed_start_of_the_engine_promises_no_commits(lab):
 def writes_after_idle_outage(lab, target):
     create(DB), lab.must('init', target), lab.serve('b', '--db', 'b' + target[1:]), lab.add(target, 'b')
     with unittest.mock.patch.dict(os.environ, TANIST_MAX_LAG='3s'):
-        lab.serve('a', '--db', target), become_equal('a', 'b'), lab.stop('a')
+        lab.serve('a', '--db', target), become_equal('a', 'b')
+        eventually(lambda: not lab.must('status', target)['data_at_risk']['transactions']), lab.stop('a')
     time.sleep(3.1)  # the last beat must be older than the bound
     insert((db := lab.connect(DB)).execute('PRAGMA busy_timeout=0'), 1), insert(db, 2)
 
