@@ -10,6 +10,7 @@
 #include "extension/host/host.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/os/random.h"
 #include "replicator/os/this_process/shared_by_key.h"
 #include "replicator/shm/poll_budget.h"
 #include "replicator/shm/prepare_slot.h"
@@ -142,11 +143,10 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
 
 // Holds the turn until the present writer has ended, so that its next transaction comes after ours.
 void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
-    constexpr Nanos kPatience = std::chrono::milliseconds(20);
+    const Nanos patience = 10ms + Nanos(random_u64() % 20'000'000);  // no phase is always missed
     constexpr Nanos kPollEvery = std::chrono::microseconds(30);
     if (exclusive_ != 0) return;
-    for (const Instant give_up = boot_now() + kPatience; boot_now() < give_up;
-         pause_for(kPollEvery)) {
+    for (const Instant end = boot_now() + patience; boot_now() < end; pause_for(kPollEvery)) {
         turn_.insist(turn_of(file));
         if (!turn_.is_ours() ||
             real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE) != SQLITE_OK)
