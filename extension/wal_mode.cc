@@ -22,16 +22,20 @@ bool is_new_in_group(const DatabaseFile& file, sqlite3_file* real) {
     return file.in_group() && real->pMethods->xFileSize(real, &bytes) == SQLITE_OK && bytes == 0;
 }
 
-// SQLite raises it in each commit with a rollback journal. The rollback restores it.
-uint32_t change_counter(sqlite3_file* real) {
+// Each commit with a rollback journal raises this counter, and a rollback restores it.
+// Nothing: the read has failed.
+std::optional<uint32_t> change_counter(sqlite3_file* real) {
     constexpr int64_t kChangeCounterAt = 24;
     uint32_t counter = 0;
-    real->pMethods->xRead(real, &counter, sizeof counter, kChangeCounterAt);
-    return counter;
+    const int rc = real->pMethods->xRead(real, &counter, sizeof counter, kChangeCounterAt);
+    return rc == SQLITE_OK ? std::optional(counter) : std::nullopt;
 }
 
+// After a failed read, the transaction must still pass the gate and wait for the replicas.
 bool has_written(const DatabaseFile& file, sqlite3_file* real) {
-    return !is_new_in_group(file, real) && file.counter_of_creator != change_counter(real);
+    if (is_new_in_group(file, real)) return false;
+    const std::optional<uint32_t> counter = change_counter(real);
+    return !counter || counter != file.counter_of_creator;
 }
 
 int first_column(void* out, int count, char** values, char**) {
