@@ -143,7 +143,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
 
 // Holds the turn until the present writer has ended, so that its next transaction comes after ours.
 void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
-    const Nanos patience = 10ms + Nanos(random_u64() % 20'000'000);  // no phase is always missed
+    const Nanos patience = 10ms + Nanos(random_u64() % 20'000'000);  // random: no fixed period
     constexpr Nanos kPollEvery = std::chrono::microseconds(30);
     if (exclusive_ != 0) return;
     for (const Instant end = boot_now() + patience; boot_now() < end; pause_for(kPollEvery)) {

@@ -111,7 +111,7 @@ void remove_wal(DatabaseFile& file) {
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
     if (!file.writable || (!is_compared && (file.elects || path_exists(file.layout.waited()))))
         return;
-    // Otherwise a starting daemon would take this process for a foreign writer.
+    // Without this lock, a starting daemon would take this process for a foreign writer.
     Result<File> closes = File::open(file.layout.close_lock(), File::Mode::create);
     if (closes) static_cast<void>(closes->try_lock(false));
     OwnConnection own(file.opened_as);

@@ -22,7 +22,7 @@ constexpr char kNotDirect[] =
     "a function of Tanist that sets or waits was called during another statement; call it by a "
     "SELECT of its own";
 
-// A reader passes the VFS if it cannot read the files of Tanist.
+// If a reader cannot read the files of Tanist, the VFS opens its database as a plain one.
 Error why_not_ours(sqlite3* db) {
     const char* path = sqlite3_db_filename(db, "main");
     if (path == nullptr || *path == 0 || sqlite3_db_readonly(db, "main") != 1)

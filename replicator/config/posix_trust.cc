@@ -60,7 +60,7 @@ void keep_private(const File& opened) {
     };
     if (!is_volume) return;
     ::nftw((directory + "/.").c_str(), shut_others_out, kOpenDirectories, FTW_PHYS);
-    note(NoteLevel::warning, "a group could write this directory, so all its files are private now",
+    note(NoteLevel::warning, "other users could write this directory, so its files are private now",
          {{"directory", opened.path()}});
 }
 

@@ -56,7 +56,7 @@ class PackJob {
     // The pack lacks the state that the ledger names, as after a failed commit of the pack.
     bool is_repeated() const { return is_repeated_; }
     bool is_long() const;  // more than one step is left
-    // Of commits, at least. A comparison of all pages counts the differences that it has found.
+    // A lower bound. If the job compares all pages, only the differences so far count.
     uint64_t unpacked_bytes(const FileView& view) const {
         if (is_new_) return 0;
         return (suspects_.size() < view.pages() ? suspects_ : changed_).size() * file_.page_bytes;

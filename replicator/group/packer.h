@@ -96,7 +96,7 @@ class Packer {
         bool has_former_wal = false;  // that was reported, since the last job
         Instant changed_at;
         Instant pending_since;   // zero: the pack has every change that was reported
-        Instant reported_since;  // the same, but a scan does not count
+        Instant reported_since;  // as pending_since, but only events of inotify count
         int64_t saved_tag = 0;   // see save_lost()
         std::future<Result<int64_t>> saving;
         Instant committed_at;
