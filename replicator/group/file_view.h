@@ -63,6 +63,11 @@ class FileView {
     // Reads the file and its WAL. While a read is overdue, refresh() and hold() fail, too.
     BoundedReader& reader() const { return reader_; }
     const FilePlace& place() const { return place_; }
+    // The wal-index as it is now, which may be ahead of place(). Nothing: it is not open.
+    std::optional<WalIndexHeader> newest_wal() const {
+        FilePlace now;
+        return index_.is_open() && read_index(now) ? std::optional(now.wal) : std::nullopt;
+    }
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }
     uint64_t bytes() const { return uint64_t{pages_} * page_bytes_; }

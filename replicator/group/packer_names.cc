@@ -45,6 +45,10 @@ bool is_unwritten_since(const FilePlace& known, FilePlace now) {
     return now.stamp == known.stamp && (now.wal.max_frame == 0 || is_same_wal);
 }
 
+WalMoment end_of(const WalIndexHeader& wal) {
+    return {wal.change, wal.salt.salt1, wal.salt.salt2, wal.max_frame};
+}
+
 Error still_changes(const std::string& name) {
     return {Errc::busy, name + " is still being written or read"};
 }
@@ -225,6 +229,7 @@ void Packer::show_unpacked() {
     if (now - unpacked_shown_at_ < kUnpackedPauseForEach * std::ssize(work_)) return;
     unpacked_shown_at_ = now;
     std::vector<UnpackedFile> files;
+    uint64_t all_bytes = 0;
     for (const auto& [name, work] : work_) {
         const bool waits = work.changed && now - work.reported_since >= kUnpackedCountsAfter;
         if ((!work.job && !waits) || work.reported_since.ns == 0 || behind_.contains(name))
@@ -237,14 +242,15 @@ void Packer::show_unpacked() {
             const Result<FileStamp> file = stamp_of(layout_.path_of(name));
             if (file && *file != seen.stamp) bytes = file->bytes;
         }
-        const WalIndexHeader& wal = seen.wal;
-        files.push_back({hash64(view_of(name)),
-                         work.reported_since,
-                         work.job || known.tag != tag_of_earlier_boot(known.tag),
-                         {wal.change, wal.salt.salt1, wal.salt.salt2, wal.max_frame},
+        files.push_back({hash64(view_of(name)), work.reported_since,
+                         work.job || known.tag != tag_of_earlier_boot(known.tag), end_of(seen.wal),
                          bytes});
+        const WalIndexHeader wal = work.view.newest_wal().value_or(seen.wal);
+        all_bytes += at_risk_in(files.back(), {end_of(wal), wal.page_bytes}, now).bytes;
     }
-    publish_unpacked(layout_, control_, files);
+    control_->unpacked_bytes.store(all_bytes);
+    const Status published = publish_unpacked(layout_, control_, files);
+    ledger_.set_problem(".unpacked", control_->max_lag.load() == 0 ? ok_status() : published);
 }
 
 // A directory's watch reports no write through a mapping, or through a hard link elsewhere. It does

@@ -331,7 +331,7 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         add(commits, bytes, 0);
         // A database of a group that the pack lacks counts as one commit.
         if (const int64_t since_ns = get(group.pending_since_ns))
-            add(get(group.pending), 0, since_ns);
+            add(get(group.pending), get(block_->unpacked_bytes), since_ns);
         return risk;
     }
     // A pending database of a group must not delay the writers of the others.

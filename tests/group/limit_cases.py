@@ -280,6 +280,20 @@ def max_lag_holds_after_a_cleaner_has_removed_the_list_of_unpacked_databases(lab
 
 
 @case
+def a_list_of_unpacked_databases_that_cannot_be_written_is_a_problem(lab):
+    stop_packing_of_subdirectory(lab, '300ms'), insert(lab.connect('a/s/x.db'), 1), lab.stop('a')
+    pathlib.Path(path := 'a/.group-tanist/unpacked').unlink(missing_ok=True), os.mkdir(path), lab.start('a')
+    eventually(lambda: (is_braked(lab.connect('a/s/x.db')), 'max_lag cannot' in str(lab.must('status', 'a')))[1])
+    os.rmdir(path), eventually(lambda: 'max_lag cannot' not in str(lab.must('status', 'a')) and is_braked(lab.connect('a/s/x.db')))
+
+
+@case
+def the_status_counts_the_bytes_that_are_not_packed(lab):
+    stop_packing_of_subdirectory(lab, '1GB'), run('a/s/x.db', 'INSERT INTO ballast VALUES(zeroblob(2e6))')
+    eventually(lambda: (lab.must('status', 'a')['data_at_risk'] or {}).get('bytes', 0) >= 2e6)
+
+
+@case
 def max_lag_bounds_what_a_bulk_load_of_a_group_can_lose(lab):
     create('a/x.db'), lab.cluster(max_lag='4MB'), (db := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
     [db.execute('INSERT INTO ballast VALUES(randomblob(1000000))') for _ in range(40)], lab.fail_over()

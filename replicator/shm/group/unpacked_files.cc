@@ -16,21 +16,39 @@ void transfer(auto& io, Is<UnpackedFile> auto& file) {
               file.seen.salt2, file.seen.frame, file.bytes);
 }
 
+Status overwrite(const std::string& path, ByteView bytes) {
+    File list = TANIST_TRY(File::open_unchecked(path, File::Mode::create));  // never waits
+    TANIST_TRY(list.write_at(0, bytes));
+    return list.truncate(bytes.size());
+}
+
 }  // namespace
 
+AtRisk at_risk_in(const UnpackedFile& file, const VisibleWal& wal, Instant now) {
+    if (!file.is_seen) return {.bytes = file.bytes, .age = now - file.since};
+    const WalMoment &seen = file.seen, &end = wal.end;
+    const bool is_same_wal = end.salt1 == seen.salt1 && end.salt2 == seen.salt2;
+    const uint32_t frames = end.frame - (is_same_wal ? std::min(seen.frame, end.frame) : 0);
+    const uint64_t bytes = file.bytes + uint64_t{frames} * wal.page_bytes;
+    if (bytes == 0) return {};  // the packer may only compare the file
+    // A new wal-index counts from 0.
+    const uint32_t commits = end.change - (end.change >= seen.change ? seen.change : 0);
+    return {.bytes = bytes, .commits = commits, .age = now - file.since};
+}
+
 // A daemon of an earlier version leaves the list as it is, so the list names its writer.
-void publish_unpacked(const Layout& group, const Control& control,
-                      const std::vector<UnpackedFile>& files) {
-    if (files.empty()) return control->unpacked_hash.store(0);
+Status publish_unpacked(const Layout& group, const Control& control,
+                        const std::vector<UnpackedFile>& files) {
     Bytes bytes;
     ByteWriter out(bytes);
     out.fields(control->engine_pid.load());
     for (const UnpackedFile& file : files) transfer(out, file);
-    const uint64_t hash = hash64(bytes);
-    if (hash == control->unpacked_hash.load()) return;
-    Result<File> list = File::open_unchecked(group.unpacked(), File::Mode::create);  // never waits
-    const bool is_written = list && list->write_at(0, bytes) && list->truncate(bytes.size());
-    control->unpacked_hash.store(is_written ? hash : 0);
+    const uint64_t hash = files.empty() ? 0 : hash64(bytes);
+    const bool is_new = hash != 0 && hash != control->unpacked_hash.load();
+    Status written = is_new ? overwrite(group.unpacked(), bytes) : ok_status();
+    control->unpacked_hash.store(written ? hash : 0);
+    if (written) return written;
+    return std::move(written).error().in("max_lag cannot count the commits that are not packed");
 }
 
 // While the packer writes the list, the former entry counts.
@@ -57,15 +75,7 @@ AtRisk UnpackedEntry::at_risk(const Layout& group, const Control& control, const
                               const VisibleWal& wal, Instant now) {
     read(group, control, name);
     if (!entry_ || written_by_ != control->engine_pid.load()) return {};
-    if (!entry_->is_seen) return {.bytes = entry_->bytes, .age = now - entry_->since};
-    const WalMoment &seen = entry_->seen, &end = wal.end;
-    const bool is_same_wal = end.salt1 == seen.salt1 && end.salt2 == seen.salt2;
-    const uint32_t frames = end.frame - (is_same_wal ? std::min(seen.frame, end.frame) : 0);
-    const uint64_t bytes = entry_->bytes + uint64_t{frames} * wal.page_bytes;
-    if (bytes == 0) return {};  // the packer may only compare the file
-    // A new wal-index counts from 0.
-    const uint32_t commits = end.change - (end.change >= seen.change ? seen.change : 0);
-    return {.bytes = bytes, .commits = commits, .age = now - entry_->since};
+    return at_risk_in(*entry_, wal, now);
 }
 
 }  // namespace tanist

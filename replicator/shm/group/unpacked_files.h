@@ -22,9 +22,12 @@ struct UnpackedFile {
     uint64_t bytes = 0;      // that the pack lacks before `seen`
 };
 
-// Call after each round of the packer. If the list cannot be written, it counts as empty.
-void publish_unpacked(const Layout& group, const Control& control,
-                      const std::vector<UnpackedFile>& files);
+// What the pack lacks of this file, if its wal-index shows `wal` now.
+AtRisk at_risk_in(const UnpackedFile& file, const VisibleWal& wal, Instant now);
+
+// Call after each round of the packer. After an error the list counts as empty.
+Status publish_unpacked(const Layout& group, const Control& control,
+                        const std::vector<UnpackedFile>& files);
 
 // One connection's entry of the list.
 class UnpackedEntry {
