@@ -6,6 +6,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/lock_holder.h"

@@ -202,12 +202,10 @@ class Log {
     Status drop_damaged(Lsn needed);
 
     // -- archiving; any one thread.
-    // Lends the oldest closed segment that ends after LSN `after`. The next segment must have a
-    // record at or below `durable`; otherwise a power failure could make the lent segment the last
-    // one again. Until give_back() or the next lend(), the file with the segment's name does not
-    // change. retain() may still drop the segment; its file is then removed and not recycled.
-    std::optional<ClosedSegment> lend(Lsn after, Lsn durable);
-    void give_back();
+    // The oldest closed segment that ends after LSN `after`. The next segment must have a record at
+    // or below `durable`; otherwise a power failure could make this segment the last one again.
+    // retain() may drop it at any time. Whoever has opened or linked its file keeps the bytes.
+    std::optional<ClosedSegment> next_closed(Lsn after, Lsn durable);
 
     std::unique_ptr<LogReader> reader();  // any thread; must not outlive the Log
 

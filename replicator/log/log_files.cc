@@ -1,10 +1,10 @@
 // Creating, truncating and retiring the files of a log.
 #include <algorithm>
 #include <array>
-#include <filesystem>
 #include <utility>
 
 #include "replicator/log/log_state.h"
+#include "replicator/os/disk.h"
 
 namespace tanist {
 namespace {
@@ -280,18 +280,19 @@ void Log::State::trim_tail() {
 }
 
 // Requires: the segment is no longer in `segments`.
-Status Log::State::retire(const LiveSegment& segment, bool is_lent) {
+Status Log::State::retire(const LiveSegment& segment) {
     const std::string from = segment_path(segment.first());
     const bool readable = options.seal && !segment.form.sealed();
-    std::error_code failed;
-    const bool is_linked = std::filesystem::hard_link_count(from, failed) != 1;  // as by `ln %p`
-    const bool reusable = !readable && !is_lent && !is_linked &&
-                          in_doubt.load() < segment.first() &&
+    const bool reusable = !readable && in_doubt.load() < segment.first() &&
                           segment.file_bytes == options.segment_bytes;
     if (reusable && spares.size() < kSparesMax) {
         const std::string spare = kSparePrefix + segment_name(segment.first());
         TANIST_TRY(rename_path(from, path(spare)));
-        spares.push_back(spare);
+        // An archive_command may still read the file, even one of an earlier daemon.
+        if (is_unused(path(spare)))
+            spares.push_back(spare);
+        else
+            TANIST_TRY(remove_path(path(spare)));
     } else {
         TANIST_TRY(remove_path(from));
     }

@@ -53,7 +53,6 @@ struct Log::State {
     LogPoint published;                 // guarded by mutex
     uint64_t published_to = 0;          // offset after that record; guarded by mutex
     uint64_t generation = 0;            // counts reset(); guarded by mutex
-    Lsn lent;                           // first LSN of the lent segment; guarded by mutex
     // Counts dropped segments and resets. It rises under the mutex, before a file is removed or
     // reused. While the count is unchanged, a reader needs no lock to know that its segment exists.
     std::atomic<uint64_t> drops{0};
@@ -134,7 +133,7 @@ struct Log::State {
     void seal_chunks(bool rest_too);
     Status complete(RecordHeader& header, std::span<const uint8_t, kRecordHeaderBytes> bytes);
     Hash128 payload_hash();
-    Status retire(const LiveSegment& segment, bool is_lent);
+    Status retire(const LiveSegment& segment);
 };
 
 }  // namespace tanist

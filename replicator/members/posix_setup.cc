@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "replicator/members/setup.h"
+#include "replicator/os/disk.h"
 
 namespace tanist {
 namespace {
@@ -37,13 +38,6 @@ constexpr std::array<FileSystemKind, 15> kUnsafe = {{
     {0x47504653, "GPFS"},
 }};
 
-// The kernel grants a write lease only to the sole user of a file. If a program opens the file
-// before ours is closed, the kernel sends a signal; SIGURG is ignored by default.
-bool is_open_elsewhere(const File& file) {
-    ::fcntl(file.fd(), F_SETSIG, SIGURG);
-    return ::fcntl(file.fd(), F_SETLEASE, F_WRLCK) != 0 && errno == EAGAIN;
-}
-
 }  // namespace
 
 // The file `layer` contains its own birth time. A copy from an image has another birth time.
@@ -59,7 +53,7 @@ Status leave_image_layer(const Layout& layout, Role role) {
         if (role != Role::replica) break;  // on a primary, Tanist adds no risk
         const Result<File> copied = File::open_unchecked(layout.db + suffix, File::Mode::write);
         if (!copied && may_be_transient(copied.error())) return copied.error();
-        if (!copied || !is_open_elsewhere(*copied)) continue;
+        if (!copied || !is_open_elsewhere(copied->fd())) continue;
         return refused(layout.db +
                        " may be part of an image (overlayfs), and a program that has it open "
                        "would not see its commits; start tanistd before that program, or keep "

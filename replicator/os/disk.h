@@ -12,6 +12,10 @@ namespace tanist {
 // Whether rename() can move a file from one directory to the other. It cannot between two file
 // systems or mounts, and not across some quotas. Tries with an empty file.
 Result<bool> can_rename_between(const std::string& from, const std::string& to);
+// Both are false if the file system cannot tell.
+bool is_out_of_inodes(const std::string& directory);
+bool is_mounted_read_only(const std::string& directory);
+inline constexpr const char* kMountAgain = "look for disk errors in dmesg, and mount it read-write";
 std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
 // "@257" for a directory in that subvolume of btrfs, else "". A snapshot has the birth_of() of its
 // original, and another subvolume. The number survives a boot. An error may be transient.
@@ -24,6 +28,13 @@ bool set_attribute(int fd, const char* name, const std::string& value);
 // The same without a descriptor, whose close would drop SQLite's locks.
 void set_attribute(const std::string& path, const char* name, const std::string& value);
 Result<std::string> read_attribute(const std::string& path, const char* name);
+
+// True if any process, including this one, has the file open for writing. False also if the file
+// system cannot tell.
+bool is_open_for_writing(int read_only_fd);
+bool is_open_elsewhere(int fd);  // the same, but for reading, too
+// True only if the file system proves that nobody has the file open, and it has no second name.
+bool is_unused(const std::string& path);
 
 // Reads without waiting for the data, by RWF_NOWAIT of preadv2(2). `out` is complete only with
 // `yes`. unknown: the file system cannot tell, as tmpfs and FUSE. The kernel may begin a readahead,

@@ -4,12 +4,15 @@
 #include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/statfs.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <ctime>
 
 #include "replicator/os/disk.h"
@@ -19,6 +22,15 @@ namespace {
 
 bool is_btrfs(const struct statfs& facts) {
     return static_cast<uint32_t>(facts.f_type) == BTRFS_SUPER_MAGIC;
+}
+
+// The kernel grants a read lease only if no process has the file open for writing, and a write
+// lease only if none has it open. A process that opens it now waits for the lease to end, and this
+// one gets a signal that it ignores. Returns 0 or the errno.
+int try_lease(int fd, int type) {
+    if (::fcntl(fd, F_SETSIG, SIGURG) != 0 || ::fcntl(fd, F_SETLEASE, type) != 0) return errno;
+    ::fcntl(fd, F_SETLEASE, F_UNLCK);
+    return 0;
 }
 
 bool is_on_btrfs(const File& file) {
@@ -53,6 +65,30 @@ Status DirectWriter::write_at(uint64_t offset, size_t bytes) {
     const ssize_t written = ::pwrite(direct_.get(), buffer_, bytes, static_cast<off_t>(offset));
     if (written == static_cast<ssize_t>(bytes)) return ok_status();
     return file_.write_at(offset, ByteView(buffer_, bytes));
+}
+
+bool is_open_for_writing(int read_only_fd) { return try_lease(read_only_fd, F_RDLCK) == EAGAIN; }
+
+bool is_open_elsewhere(int fd) { return try_lease(fd, F_WRLCK) == EAGAIN; }
+
+bool is_unused(const std::string& path) {
+    const OwnedFd file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
+    struct stat facts {};
+    return file && ::fstat(file.get(), &facts) == 0 && facts.st_nlink == 1 &&
+           try_lease(file.get(), F_WRLCK) == 0;
+}
+
+// btrfs has no fixed number of inodes, and reports 0.
+bool is_out_of_inodes(const std::string& directory) {
+    constexpr uint64_t kInodesNeeded = 8;
+    struct statvfs facts {};
+    return ::statvfs(directory.c_str(), &facts) == 0 && facts.f_files != 0 &&
+           facts.f_favail < kInodesNeeded;
+}
+
+bool is_mounted_read_only(const std::string& directory) {
+    struct statvfs facts {};
+    return ::statvfs(directory.c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) != 0;
 }
 
 std::string size_text(uint64_t bytes) {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/engine_writes.h"
 #include "replicator/primary/capture_loop.h"

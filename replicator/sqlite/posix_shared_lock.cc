@@ -69,16 +69,6 @@ bool lock_out_connections(int fd) {
     return ::fcntl(fd, F_OFD_SETLK, &all) == 0;
 }
 
-// The kernel grants a read lease only if no process has the file open for writing, and a write
-// lease only if none has it open. A process that opens it now waits for the lease to end, and this
-// one gets a signal that it ignores.
-bool refuses_lease(int fd, int type) {
-    if (::fcntl(fd, F_SETSIG, SIGURG) != 0) return false;
-    if (::fcntl(fd, F_SETLEASE, type) != 0) return errno == EAGAIN;
-    ::fcntl(fd, F_SETLEASE, F_UNLCK);
-    return false;
-}
-
 class KeptDescriptors {
   public:
     // Never destroyed: threads may use it while the process exits.
@@ -233,10 +223,6 @@ bool is_served_by_another_name(const std::string& path) {
     };
     return may_have_other_name(path) && find_descriptor(path, shows_engine) >= 0;
 }
-
-bool is_open_for_writing(int read_only_fd) { return refuses_lease(read_only_fd, F_RDLCK); }
-
-bool is_open_elsewhere(int read_only_fd) { return refuses_lease(read_only_fd, F_WRLCK); }
 
 bool SharedLock::is_in_wal_mode() const {
     unsigned char version = 0;

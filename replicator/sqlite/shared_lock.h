@@ -21,11 +21,6 @@
 
 namespace tanist {
 
-// True if any process, including this one, has the file open for writing. False also if the file
-// system cannot tell.
-bool is_open_for_writing(int read_only_fd);
-bool is_open_elsewhere(int read_only_fd);  // the same, but for reading, too
-
 // True if another process uses the wal-index of the database at `path`, or if that is not known.
 bool is_index_used_by_others(const std::string& path);
 

@@ -24,7 +24,7 @@
 namespace tanist {
 
 namespace archive_event {
-// The log's oldest closed segment after kept(), lent until Ended. Nothing: there is none.
+// The log's oldest closed segment after kept(). Nothing: there is none.
 struct Found {
     std::optional<ClosedSegment> next;
     bool is_damaged = false;

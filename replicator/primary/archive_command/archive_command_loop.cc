@@ -75,7 +75,6 @@ void ArchiveCommandLoop::run() {
         wait_readable(wake_.fd(), std::clamp(archive_.deadline() - boot_now(), Nanos(0), longest));
         wake_.drain();
     }
-    log_.give_back();
 }
 
 void ArchiveCommandLoop::step(const ArchiveEvent& event) {
@@ -95,16 +94,14 @@ void ArchiveCommandLoop::step(const ArchiveEvent& event) {
 
 void ArchiveCommandLoop::perform(const archive_action::Find& action) {
     const Lsn durable(control_->durable_lsn.load(std::memory_order_acquire));
-    const std::optional<ClosedSegment> next = log_.lend(action.after, durable);
+    const std::optional<ClosedSegment> next = log_.next_closed(action.after, durable);
     const bool is_damaged =
         next && !log_.check(next->previous.position.lsn.next(), next->last.position.lsn);
     events_.push_back(archive_event::Found{next, is_damaged, log_.base()});
 }
 
 void ArchiveCommandLoop::perform(const archive_action::Run& action) {
-    std::string failure = hand_over(action.segment);
-    log_.give_back();
-    events_.push_back(archive_event::Ended{std::move(failure)});
+    events_.push_back(archive_event::Ended{hand_over(action.segment)});
 }
 
 void ArchiveCommandLoop::perform(const archive_action::Keep& action) {
