@@ -9,7 +9,8 @@ std::vector<CommandAction> CommandRun::step(const CommandEvent& event, Instant n
     std::vector<CommandAction> out;
     if (phase_ == Phase::finished) return out;
     if (const auto* output = std::get_if<command_event::Output>(&event)) take(output->bytes, out);
-    if (const auto* ended = std::get_if<command_event::Ended>(&event)) {
+    const auto* ended = std::get_if<command_event::Ended>(&event);
+    if (ended != nullptr && !(ended->has_survivors && phase_ == Phase::terminated)) {
         if (!partial_.empty()) say(std::exchange(partial_, {}), out);
         out.push_back({.kind = CommandAction::Kind::finished,
                        .code = ended->code,

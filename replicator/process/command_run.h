@@ -17,7 +17,8 @@ struct Output {
     std::string_view bytes;
 };
 struct Ended {
-    int code = 0;  // exit code, or 128 + signal
+    int code = 0;                // exit code, or 128 + signal
+    bool has_survivors = false;  // in its process group; the event is then repeated
 };
 struct Tick {};
 struct Stop {};  // the caller cannot wait any longer
@@ -40,6 +41,7 @@ struct CommandAction {
 
 // States of a run:
 //   running --time limit, Stop--> terminated --grace--> killed; any --Ended--> finished
+// In `terminated`, the survivors of the first process get the rest of the grace, and then the kill.
 class CommandRun {
   public:
     CommandRun(Nanos limit, Instant now) : deadline_(now + limit) {}

@@ -106,7 +106,6 @@ std::optional<int> end_of(pid_t pid) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-// The process group may outlive its first process. The remaining processes are then left alone.
 std::optional<CommandEnd> perform(const std::vector<CommandAction>& actions, pid_t pid,
                                   const CommandWatch& watch) {
     for (const CommandAction& action : actions) {
@@ -128,33 +127,45 @@ std::optional<CommandEnd> perform(const std::vector<CommandAction>& actions, pid
     return std::nullopt;
 }
 
-// Reads what the ended process wrote, without waiting for others that may still write.
-void read_the_rest(int output, CommandRun& run, std::vector<CommandAction>& out) {
+// Reads what the ended process wrote, without waiting for others. False: as read_some().
+bool read_the_rest(int output, CommandRun& run, std::vector<CommandAction>& out) {
     constexpr int kReadsMax = 256;  // a child may keep the pipe full
-    for (int reads = 0; reads < kReadsMax && read_some(output, run, out); ++reads) {
-        pollfd more{output, POLLIN, 0};
-        if (::poll(&more, 1, 0) <= 0) return;
+    for (int reads = 0; reads < kReadsMax; ++reads) {
+        if (!read_some(output, run, out)) return false;
+        if (pollfd more{output, POLLIN, 0}; ::poll(&more, 1, 0) <= 0) break;
     }
+    return true;
+}
+
+// A program that the command has started in the background would get SIGPIPE at its next line. It
+// may outlive this daemon, so the reader is a process, and ends with the last writer.
+void discard_later_output(int output) {
+    ::fcntl(output, F_SETFL, 0);
+    const ShellCommand reader{.text = "command -p cat <&1 >/dev/null 2>&1 &", .environment = {}};
+    if (pid_t shell = -1; spawn(reader, output, shell) == 0) ::waitpid(shell, nullptr, 0);
 }
 
 CommandEnd follow(pid_t pid, int output, Nanos limit, const CommandWatch& watch) {
     CommandRun run(limit, boot_now());
     // Readable when the process has ended.
-    const OwnedFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+    OwnedFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+    std::optional<int> code;
     bool stop_seen = false;
     for (bool open = true;;) {
         std::array<pollfd, 3> wait = {{{ended.get(), POLLIN, 0},
                                        {open ? output : -1, POLLIN, 0},
-                                       {stop_seen ? -1 : watch.stop_fd, POLLIN, 0}}};
+                                       {stop_seen || code ? -1 : watch.stop_fd, POLLIN, 0}}};
         // Without a pidfd (an old kernel, or no free descriptor) the process is polled.
         const Nanos patience = ended.get() < 0 ? Nanos(20ms) : Nanos(1s);
         const Nanos left = std::clamp(run.deadline() - boot_now(), Nanos(0), patience);
         const auto milliseconds = std::chrono::ceil<std::chrono::milliseconds>(left).count();
         ::poll(wait.data(), wait.size(), static_cast<int>(milliseconds));
         std::vector<CommandAction> actions;
-        if (const auto code = end_of(pid)) {
-            if (open) read_the_rest(output, run, actions);
-            append(actions, run.step(command_event::Ended{*code}, boot_now()));
+        if (code || (code = end_of(pid))) {
+            ended.close();
+            if (open) open = read_the_rest(output, run, actions);
+            const bool has_survivors = ::kill(-pid, 0) == 0;
+            append(actions, run.step(command_event::Ended{*code, has_survivors}, boot_now()));
         } else {
             if (wait[1].revents != 0) open = read_some(output, run, actions);
             if (wait[2].revents != 0) {
@@ -163,7 +174,10 @@ CommandEnd follow(pid_t pid, int output, Nanos limit, const CommandWatch& watch)
             }
             append(actions, run.step(command_event::Tick{}, boot_now()));
         }
-        if (const auto end = perform(actions, pid, watch)) return *end;
+        if (const auto end = perform(actions, pid, watch)) {
+            if (open && end->in_time) discard_later_output(output);
+            return *end;
+        }
     }
 }
 

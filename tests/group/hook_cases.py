@@ -68,3 +68,22 @@ def a_primary_whose_voter_cannot_start_runs_on_fence(lab):
     os.symlink(f'0 open:*/{a}/.group-tanist/promise', 'fails'), lab.start('w'), lab.add(a, 'w'), eventually(lambda: told() == ['fence'])
     assert failure(lab.connect(a + '/x.db'), 'DELETE FROM t') & 0xff == sqlite3.SQLITE_READONLY
     os.remove('fails'), eventually(lambda: voters(lab, 'w') == 4), lab.streams(lab.leader(), 2)
+
+
+def run_on_fence(lab, script, timeout):
+    create('a/x.db'), lab.must('init', 'a'), pathlib.Path('hook').write_text(f'cd {lab.folder}; {script}')
+    lab.start('a', '--on-fence', f'sh {lab.folder}/hook; true', '--hook-timeout', timeout), lab.must('fence', 'a')
+    eventually(lambda: 'hook ended' in open('a.log').read())
+
+
+@case
+def a_late_hook_is_killed_although_its_shell_has_ended(lab):
+    run_on_fence(lab, 'trap "" TERM; echo $$ > pid; exec sleep 600', '1s')
+    stat = pathlib.Path(f'/proc/{int(open("pid").read())}/cmdline')
+    eventually(lambda: not subprocess.run(['cat', stat], capture_output=True).stdout)
+
+
+@case
+def a_program_that_a_hook_has_started_may_write_after_the_daemon_has_stopped(lab):
+    os.mkfifo('go'), run_on_fence(lab, '(read word < go; head -c 1000000 /dev/zero && touch done) &', '1min')
+    lab.stop('a'), pathlib.Path('go').write_text('now\n'), eventually(lambda: os.path.exists('done'))

@@ -61,6 +61,17 @@ TEST_CASE("command: beyond its limit it is terminated once, and then killed unti
     CHECK_FALSE(run.all.back().in_time);
 }
 
+TEST_CASE("command: the survivors of a terminated one are killed after the grace") {
+    Run run;
+    run.waits(5s);
+    run.step(command_event::Ended{143, true}, 5100ms);
+    CHECK(run.all.back().kind == CommandAction::Kind::terminate);
+    run.step(command_event::Ended{143, true}, 6s);
+    CHECK(run.all.back().kind == CommandAction::Kind::kill);
+    run.step(command_event::Ended{143, true}, 6s);
+    CHECK(run.all.back().kind == CommandAction::Kind::finished);
+}
+
 TEST_CASE("command: its output is cut into lines, the last one without a newline too") {
     Run run;
     run.writes("one\ntw");
