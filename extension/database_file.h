@@ -189,10 +189,17 @@ struct DatabaseFile {
     size_t engine_starts = 0;
 };
 
-// Returns the value of a URI parameter, or nothing.
-using UriSource = std::function<std::optional<std::string>(const std::string& name)>;
-// `name`: a file name that SQLite has made, or null. It must outlive the result.
-UriSource uri_of(const char* name);
+// The parameters of a URI.
+class UriSource {
+  public:
+    // `name`: a file name that SQLite has made, or null. It must outlive this object.
+    explicit UriSource(const char* name);
+    std::optional<std::string> operator()(std::string_view key) const;  // the first value
+    const auto& all() const { return parameters_; }
+
+  private:
+    std::vector<std::pair<std::string_view, std::string_view>> parameters_;
+};
 
 // The sources that ask for replicas or an archive, whether or not the database is set up.
 struct Asked {

@@ -1,6 +1,7 @@
 // Reads the settings that a connection is given or must obey, and stores those that the engine must
 // know.
 #include <algorithm>
+#include <cstring>
 
 #include "extension/database_file.h"
 #include "extension/host/host.h"
@@ -16,35 +17,67 @@ namespace {
 constexpr std::array kOpenSettings{"replicas", "ship", "restore_if_missing"};
 constexpr int64_t kRuleCheckEveryNs = 100'000'000;
 
+bool is_uri_setting(const std::string& name) {
+    const auto is_in = [&](const auto& names) { return std::ranges::count(names, name) != 0; };
+    return is_in(kOpenSettings) || is_in(kArchiveSettings) || is_in(kCommitSettings);
+}
+
+// Returns the setting that is spelled like this as a PRAGMA, an option or a variable.
+std::string meant_setting(std::string_view key) {
+    constexpr std::string_view kPrefix = "tanist_";
+    std::string name;
+    for (const char c : key) name += c == '-' ? '_' : c >= 'A' && c <= 'Z' ? char(c + 32) : c;
+    return name.starts_with(kPrefix) ? name.substr(kPrefix.size()) : name;
+}
+
+Error misspelled(std::string_view key, const std::string& name) {
+    return invalid("a URI has no " + std::string(key) + "; write " + name);
+}
+
 // The engine serves all programs, so it reads the other settings from its own files. A URI that
 // asks for no replication may use such a name for its driver.
-Status refuse_engine_settings(const UriSource& uri) {
-    if (!asked_to_replicate(uri).in_uri) return ok_status();
-    for (const std::string& name : setting_names()) {
-        const auto is_in = [&](const auto& names) { return std::ranges::count(names, name) != 0; };
-        if (uri(name) && !is_in(kOpenSettings) && !is_in(kArchiveSettings) &&
-            !is_in(kCommitSettings))
+Status refuse_ignored_settings(const UriSource& uri) {
+    const bool is_ours = asked_to_replicate(uri).in_uri || uri("vfs") == "tanist";
+    for (const auto& [key, value] : uri.all()) {
+        const std::string name = meant_setting(key);
+        if (!is_uri_setting(name)) {
+            if (!is_ours || std::ranges::count(setting_names(), name) == 0) continue;
             return invalid("a URI cannot set " + name + "; set it in tanist.toml, or for tanistd");
+        }
+        if (key != name) return misspelled(key, name);
+        if (uri(name) != value)
+            return invalid("the URI has " + name + " twice; give it once, and a list with commas");
     }
     return ok_status();
 }
 
 }  // namespace
 
-UriSource uri_of(const char* name) {
-    return [name](const std::string& key) -> std::optional<std::string> {
-        const char* value = sqlite3_uri_parameter(name, key.c_str());
-        if (value == nullptr) return std::nullopt;
-        return std::string(value);
-    };
+// Keys and values follow the name, and an empty key ends them. SQLite 3.31.0 has a gap there.
+UriSource::UriSource(const char* name) {
+    if (name == nullptr) return;
+    const bool tells_keys = sqlite3_libversion_number() >= 3031000;
+    const char* at = tells_keys ? sqlite3_uri_key(name, 0) : name + std::strlen(name) + 1;
+    while (at != nullptr && *at != 0) {
+        const std::string_view key = at, value = at + key.size() + 1;
+        parameters_.emplace_back(key, value);
+        at = value.data() + value.size() + 1;
+    }
+}
+
+std::optional<std::string> UriSource::operator()(std::string_view key) const {
+    for (const auto& [name, value] : parameters_) {
+        if (name == key) return std::string(value);
+    }
+    return std::nullopt;
 }
 
 Asked asked_to_replicate(const UriSource& uri) {
     const auto names_archive = [](const std::optional<std::string>& value) {
-        return value.value_or("off") != "off";
+        return value && *value != "" && *value != "off";
     };
     return {
-        .in_uri = uri("replicas") || names_archive(uri("archive")),
+        .in_uri = uri("replicas").value_or("") != "" || names_archive(uri("archive")),
         .in_environment = from_environment("TANIST_REPLICAS") ||
                           (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")))};
 }
@@ -58,13 +91,21 @@ Error not_set_up(const std::string& path, const std::string& asked) {
 
 Status refuse_unmet_uri(const std::string& path, const UriSource& uri) {
     if (uri("vfs") == "tanist") return not_set_up(path, "vfs=tanist");
-    const auto rule = parse_ack_rule(uri("ack").value_or("async"));
-    return rule && rule->waits() ? Status(not_set_up(path, "ack=" + to_string(*rule)))
-                                 : ok_status();
+    if (uri("replicas") == "") return not_set_up(path, "an empty replicas=");
+    if (uri("archive") == "")
+        return invalid("the URI has an empty archive=; name one, or write off");
+    // The URI may be that of another driver, so only the spellings that are surely ours count.
+    for (const auto& [key, value] : uri.all()) {
+        const std::string name = meant_setting(key);
+        if (key.starts_with("tanist_") && is_uri_setting(name)) return misspelled(key, name);
+        const auto rule = parse_ack_rule(name == "ack" ? std::string(value) : "async");
+        if (rule && rule->waits()) return not_set_up(path, "ack=" + to_string(*rule));
+    }
+    return ok_status();
 }
 
 Status apply_choices(DatabaseFile& file, const UriSource& uri) {
-    TANIST_TRY(refuse_engine_settings(uri));
+    TANIST_TRY(refuse_ignored_settings(uri));
     TANIST_TRY(apply_environment(file.settings));
     const auto apply_uri = [&](const char* name) {
         const auto value = uri(name);

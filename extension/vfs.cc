@@ -339,7 +339,7 @@ std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
     if (std::string why = why_literal(name); !why.empty())
         return refused_database(name, std::move(why));
     const char* uri = (flags & SQLITE_OPEN_URI) != 0 ? name : nullptr;
-    auto found = find_database(name, uri_of(uri));
+    auto found = find_database(name, UriSource(uri));
     if (found.ok() && *found == nullptr) return nullptr;
     std::string refusal;
     if (!found.ok()) {

@@ -60,7 +60,7 @@ Status check_opened_before(sqlite3* db) {
     for (int index = 0; const char* schema = schema_name(db, index); ++index) {
         const std::string path = plain_database(db, schema);
         if (path.empty()) continue;
-        const Asked asked = asked_to_replicate(uri_of(sqlite3_db_filename(db, schema)));
+        const Asked asked = asked_to_replicate(UriSource(sqlite3_db_filename(db, schema)));
         if (!asked.in_uri && !(asked.in_environment && index == 0) &&
             !path_exists(Layout(path).node()) && !find_group(Layout(path))) {
             TANIST_TRY(refuse_hidden_group(Layout(path)));

@@ -125,6 +125,22 @@ def a_uri_that_asks_for_replication_refuses_a_setting_of_the_engine(lab):
 
 
 @case
+def a_uri_is_refused_if_one_of_its_settings_would_be_ignored(lab):
+    create(A, 1), lab.must('init', A), (said := lambda query: shell(lab, 'SELECT * FROM t', f'file:{A}?{query}'))
+    assert 'has ack twice' in said('ack=async&ack=durable:1') and said('ack=async&ack=async&_timeout=1&_timeout=2') == ''
+    assert 'write ack' in said('tanist_ack=durable:1') and 'write ack_timeout' in said('ACK-timeout=1s')
+    assert 'cannot set failover' in said('vfs=tanist&failover=automatic')
+
+
+@case
+def a_uri_that_fails_to_ask_for_replication_opens_nothing(lab):
+    create(A, 1)
+    for query, words in (('replicas=', 'not set up'), ('archive=', 'write off'), ('tanist_replicas=x', 'write replicas'),
+                         ('ack=async&ack=durable:1', 'not set up'), ('ACK=durable:1', 'not set up')):
+        assert words in shell(lab, 'SELECT * FROM t', f'file:{A}?{query}') and not os.path.exists(A + '-tanist')
+
+
+@case
 def a_database_at_a_witness_is_a_problem(lab):
     start(lab, 'a', '--witness'), create(A, 1), eventually(lambda: 'a witness replicates nothing' in lab.problems(A))
     assert 'a witness replicates nothing' in failures(lab, A)
