@@ -1,6 +1,7 @@
 #include "replicator/replica/outside_writes.h"
 
 #include "replicator/apply/intent.h"
+#include "replicator/os/disk.h"
 #include "replicator/sqlite/lock_holder.h"
 
 namespace tanist {
@@ -83,6 +84,8 @@ std::string why_file_is_unchecked(const Layout& layout, const Control& control) 
 
 std::string why_unready_to_lead(const Layout& layout, const Control& control) {
     if (std::string why = why_file_is_unchecked(layout, control); !why.empty()) return why;
+    if (is_out_of_inodes(layout.directory))
+        return "the disk of " + layout.directory + " has no free inodes";
     if (layout.is_group()) return "";  // no program opens a pack
     const LockHolder locks(layout.db);
     return locks.holder(kLockWrite) != 0 ? locks.describe_writer(layout.db) : "";

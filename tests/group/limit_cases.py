@@ -122,6 +122,14 @@ def a_daemon_gives_the_number_of_a_closed_stream_to_no_file(lab):
 
 
 @case
+def a_switchover_is_refused_if_the_successor_has_no_inodes(lab):
+    lab.mount('b', '-t', 'tmpfs', '-o', 'nr_inodes=100,mode=700', 'tmpfs'), create('a/x.db'), lab.cluster(), shows('b/x.db')
+    subprocess.run('touch $(seq 100)', shell=True, cwd='b', capture_output=True)
+    assert 'has no free inodes' in str(lab.tanist('switchover', 'a', '--to', 'b'))
+    insert(lab.connect('a/x.db'), 1)
+
+
+@case
 def a_log_that_nobody_reads_stops_no_replication(lab):
     single_pair(lab)
     unread, log = os.pipe()
