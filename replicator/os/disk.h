@@ -16,6 +16,9 @@ Result<bool> can_rename_between(const std::string& from, const std::string& to);
 bool is_out_of_inodes(const std::string& directory);
 bool is_mounted_read_only(const std::string& directory);
 inline constexpr const char* kMountAgain = "look for disk errors in dmesg, and mount it read-write";
+// The end of a sentence about a failed write; "" if this process has no limit of file sizes. An
+// engine keeps the hard limit of the job that has started it.
+std::string file_size_advice();
 std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
 // "@257" for a directory in that subvolume of btrfs, else "". A snapshot has the birth_of() of its
 // original, and another subvolume. The number survives a boot. An error may be transient.

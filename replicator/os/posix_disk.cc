@@ -4,6 +4,7 @@
 #include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
@@ -89,6 +90,13 @@ bool is_out_of_inodes(const std::string& directory) {
 bool is_mounted_read_only(const std::string& directory) {
     struct statvfs facts {};
     return ::statvfs(directory.c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) != 0;
+}
+
+std::string file_size_advice() {
+    if (rlimit limit{}; ::getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+        return "";
+    return "; process " + std::to_string(::getpid()) +
+           " has a ulimit -f, so restart it without one";
 }
 
 std::string size_text(uint64_t bytes) {

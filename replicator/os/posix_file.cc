@@ -32,10 +32,9 @@ Error os_error(const char* doing, const std::string& path, int reason) {
     Errc code = Errc::io;
     if (reason == ENOSPC || reason == EDQUOT) code = Errc::no_space;
     if (reason == ENOENT) code = Errc::not_found;
-    return {code,
-            std::string("cannot ") + doing + " " + path + ": " +
-                std::generic_category().message(reason),
-            reason};
+    std::string why = std::generic_category().message(reason);
+    if (reason == EFBIG) why += file_size_advice();
+    return {code, std::string("cannot ") + doing + " " + path + ": " + why, reason};
 }
 
 // ext4 and xfs report their own failed checksums as EBADMSG or EUCLEAN.

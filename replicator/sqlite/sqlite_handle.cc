@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replicator/base/text/printable.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/os/running_sync.h"
 #include "replicator/os/this_process/limits.h"
@@ -44,7 +45,8 @@ Error error_of(int rc, const std::string& what) {
     if (rc == SQLITE_FULL) return {Errc::no_space, what + ": the disk is full; make room there"};
     if (rc == SQLITE_IOERR_READ || rc == kIoErrorCorruptFs)
         return {.code = Errc::io, .message = what + ": a block is unreadable", .is_bad_read = true};
-    return Error{code_of(rc), what + " (SQLite code " + std::to_string(rc) + ")"};
+    return Error{code_of(rc), what + " (SQLite code " + std::to_string(rc) + ")" +
+                                  (rc == SQLITE_IOERR_WRITE ? file_size_advice() : "")};
 }
 
 Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
@@ -62,6 +64,8 @@ Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
         case SQLITE_PERM:
             if (const Status room = check_room_for_descriptors(3); !room)
                 return Error(room.error()).in("cannot open " + path);
+            if (is_mounted_read_only(directory_of(path)))
+                return {Errc::invalid, path + " is on a read-only file system; " + kMountAgain};
             // A full xfs cannot create the WAL, and SQLite reports that like a missing permission.
             if (const auto room = free_bytes(directory_of(path)); room && *room < kRoomToCreate)
                 return {Errc::no_space, "the disk of " + path + " is full; make room there"};

@@ -122,11 +122,24 @@ def a_daemon_gives_the_number_of_a_closed_stream_to_no_file(lab):
 
 
 @case
+def an_engine_names_its_limit_of_file_sizes(lab):
+    create('a/x.db'), lab.cluster(), resource.prlimit(pid := lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (1000, -1))
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), eventually(lambda: f'process {pid} has a ulimit -f' in lab.problems('a'))
+
+
+@case
 def a_switchover_is_refused_if_the_successor_has_no_inodes(lab):
     lab.mount('b', '-t', 'tmpfs', '-o', 'nr_inodes=100,mode=700', 'tmpfs'), create('a/x.db'), lab.cluster(), shows('b/x.db')
     subprocess.run('touch $(seq 100)', shell=True, cwd='b', capture_output=True)
     assert 'has no free inodes' in str(lab.tanist('switchover', 'a', '--to', 'b'))
     insert(lab.connect('a/x.db'), 1)
+
+
+@case
+def the_tool_names_a_read_only_file_system(lab):
+    lab.small_disk('a'), create('a/x.db'), subprocess.run(['mount', '-o', 'remount,ro', 'a'], check=True)
+    for said in str(lab.tanist('doctor', 'a/x.db')), str(lab.tanist('init', 'a/x.db')):
+        assert 'mount it read-write' in said and 'permission' not in said, said
 
 
 @case

@@ -31,7 +31,9 @@ void find_directory(const Layout& layout, Findings& findings) {
     findings.fails("directory",
                    directory + " is not writable: " +
                        (made ? "a file cannot be removed" : made.error().message),
-                   "let the user of the application and of tanistd write there");
+                   is_mounted_read_only(directory)
+                       ? kMountAgain
+                       : "let the user of the application and of tanistd write there");
 }
 
 void find_untrusted_files(const Layout& layout, Findings& findings) {

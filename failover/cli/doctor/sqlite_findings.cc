@@ -3,6 +3,7 @@
 #include "failover/cli/doctor/findings.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/node_file.h"
+#include "replicator/os/disk.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
@@ -141,6 +142,8 @@ void find_database(const Layout& layout, Findings& findings) {
     } else if ((rc & 0xff) == SQLITE_NOTADB) {
         findings.fails("database", not_a_database(layout.db),
                        "check the path; restore a backup if it is damaged");
+    } else if ((rc & 0xff) == SQLITE_CANTOPEN && is_mounted_read_only(directory_of(layout.db))) {
+        findings.fails("database", "cannot be read on a read-only file system", kMountAgain);
     } else {
         findings.fails("database", "cannot be read: " + reason,
                        "check the path and its permissions; restore a backup if it is "
