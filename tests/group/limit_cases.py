@@ -143,6 +143,12 @@ def the_tool_names_a_read_only_file_system(lab):
 
 
 @case
+def the_tool_can_enter_its_directories_with_any_umask(lab):
+    create('a/x.db'), subprocess.run([lab.build + '/tanist', 'init', 'a/x.db'], umask=0o177, capture_output=True)
+    assert os.stat('a/x.db-tanist').st_mode & 0o777 == 0o700
+
+
+@case
 def a_log_that_nobody_reads_stops_no_replication(lab):
     single_pair(lab)
     unread, log = os.pipe()
