@@ -258,7 +258,9 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     return own;
 }
 
+// A full pipe would keep this thread from the signals that stop the daemon.
 void say_ready(const std::string& sentence) {
+    if (!has_room_for_line(fileno(stdout))) return;
     std::printf("tanistd: %s\n", sentence.c_str());
     std::fflush(stdout);
 }

@@ -27,6 +27,9 @@ void bound_engine_log(int fd);
 // Stderr is the engine's log from now on, so the default sink bounds it before each line.
 void bound_stderr();
 
+// False: `fd` is a full pipe. Unless it `was_full`, the call waits a moment for its reader.
+bool has_room_for_line(int fd, bool was_full = false);
+
 void set_note_sink(NoteSink sink);
 // Discards notes below `least` from now on, in every thread. The default is info.
 void set_note_level(NoteLevel least);

@@ -18,20 +18,14 @@ namespace {
 
 std::atomic<bool> stderr_is_bounded{false};
 
-// A pipe that nobody reads must not stop replication. So only the first line waits for it.
-bool stderr_has_room(bool was_full) {
-    constexpr int kPatienceMs = 200;
-    pollfd out{STDERR_FILENO, POLLOUT, 0};
-    return ::poll(&out, 1, was_full ? 0 : kPatienceMs) != 0;
-}
-
 // One write per line, so that lines of different threads and processes do not mix.
 void write_to_stderr(NoteLevel level, const std::string& line) {
     const UtcTime now(std::chrono::milliseconds(unix_now_ns() / 1'000'000));
     static std::mutex mutex;  // the room that one thread has found stays its own
     static uint64_t dropped = 0;
     const std::lock_guard lock(mutex);
-    if (!stderr_has_room(dropped != 0)) return static_cast<void>(++dropped);
+    // A pipe that nobody reads must not stop replication. So only the first line waits for it.
+    if (!has_room_for_line(STDERR_FILENO, dropped != 0)) return static_cast<void>(++dropped);
     std::string whole = to_string(now) + " " + to_string(level) + " " + printable(line);
     if (dropped != 0) whole += " lines_dropped=" + std::to_string(std::exchange(dropped, 0));
     whole += "\n";
@@ -73,6 +67,12 @@ void bound_engine_log(int fd) {
 }
 
 void bound_stderr() { stderr_is_bounded.store(true); }
+
+bool has_room_for_line(int fd, bool was_full) {
+    constexpr int kPatienceMs = 200;
+    pollfd out{fd, POLLOUT, 0};
+    return ::poll(&out, 1, was_full ? 0 : kPatienceMs) != 0;
+}
 
 void set_note_sink(NoteSink sink) {
     current_sink.store(sink != nullptr ? sink : &write_to_stderr, std::memory_order_release);

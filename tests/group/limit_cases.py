@@ -122,6 +122,13 @@ def a_daemon_gives_the_number_of_a_closed_stream_to_no_file(lab):
 
 
 @case
+def an_output_that_nobody_reads_does_not_keep_the_daemon_from_stopping(lab):
+    single_pair(lab), (pipe := os.pipe()[1]), os.write(pipe, bytes(fcntl.fcntl(pipe, fcntl.F_GETPIPE_SZ)))
+    lab.processes.append(engine := subprocess.Popen(engine_words(lab), stdout=pipe, stderr=pipe))
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1), engine.terminate(), eventually(lambda: engine.poll() == 0)
+
+
+@case
 def an_engine_names_its_limit_of_file_sizes(lab):
     create('a/x.db'), lab.cluster(), resource.prlimit(pid := lab.nodes['a'].pid, resource.RLIMIT_FSIZE, (1000, -1))
     run('a/x.db', 'INSERT INTO t VALUES(1)'), eventually(lambda: f'process {pid} has a ulimit -f' in lab.problems('a'))
