@@ -201,9 +201,13 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
         return found ? alone.error() : Result<bool>(true);
-    if (found) TANIST_TRY(check_unknown_file());
-    if (found) return repair(pack, *found, bytes_max);
-    return remove(pack, bytes_max);
+    if (!found) return remove(pack, bytes_max);
+    if (!TANIST_TRY(is_needless_link(pack, *found))) return repair(pack, *found, bytes_max);
+    if (found->pages > bytes_max / found->page_bytes) return false;
+    TANIST_TRY(check_room(path_, uint64_t{found->pages} * found->page_bytes, directory_of(path_)));
+    TANIST_TRY(create(pack, *found));
+    note(NoteLevel::warning, "a hard link was replaced by a copy", {{"name", name_}});
+    return true;
 }
 
 // The close of a view would drop the locks of the connection.
@@ -227,17 +231,26 @@ Result<bool> FileCopy::has_pages(Pack& pack, const PackedFile& packed, const Pag
     return true;
 }
 
-// A file that this node has not written is about to get the primary's data.
-Status FileCopy::check_unknown_file() const {
+// A file that this node has not written is about to get the primary's data. True: a link lies in
+// the place of ours, as after a tool that removes duplicates, and its replacement loses nothing.
+Result<bool> FileCopy::is_needless_link(Pack& pack, const PackedFile& packed) const {
     const Result<FileStamp> stamp = stamp_of(path_);
     if (known_.tag != 0 && stamp && stamp->identity() == known_.place.stamp.identity())
-        return ok_status();
+        return false;
     std::error_code absent;
     const auto kind = std::filesystem::symlink_status(path_, absent);
-    if (is_directory(kind) ||
-        (is_regular_file(kind) && std::filesystem::hard_link_count(path_, absent) > 1))
-        return invalid(path_ + " is a directory, or has a second name; move it away");
-    return ok_status();
+    if (is_directory(kind)) return invalid(path_ + " is a directory; move it away");
+    if (!is_regular_file(kind) || std::filesystem::hard_link_count(path_, absent) <= 1)
+        return false;
+    if (known_.tag == 0 || !known_.marked || !has_no_later_wal(path_, known_.place) ||
+        TANIST_TRY(needs_saving(pack, packed)))
+        return invalid(path_ + " has a second name (a hard link); move it away");
+    return true;
+}
+
+Result<bool> FileCopy::needs_saving(Pack& pack, const PackedFile& packed) const {
+    if (doubted_ || known_.life != packed.life) return true;
+    return is_taken_back(layout_, pack, packed, known_);
 }
 
 // Returns whether the file has the mark. It gets the mark only after it was saved, so that a crash
@@ -278,8 +291,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (was_written) known_.last_changes = {};
     const PageList suspects = TANIST_TRY(
         suspect_pages(view, pack, packed, was_written ? KnownFile{} : known_, packed.pages));
-    const bool saves = doubted_ || known_.life != packed.life ||
-                       TANIST_TRY(is_taken_back(layout_, pack, packed, known_));
+    const bool saves = TANIST_TRY(needs_saving(pack, packed));
     if (suspects.size() > bytes_max / packed.page_bytes || (saves && view.bytes() > bytes_max))
         return false;
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
@@ -530,8 +542,9 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
         const Result<FileStamp> found = stamp_of(path_);
         return found && found->bytes == 0;
     };
-    if (auto early = File::open_unchecked(path_, File::Mode::write);
-        early && is_empty() && early->check_trusted()) {
+    // The close of a link to another database would drop the locks of that one.
+    auto early = is_empty() ? File::open_unchecked(path_, File::Mode::write) : File();
+    if (early && early->is_open() && is_empty() && early->check_trusted()) {
         if (!try_lock(*early, kDatabaseLocks, LockKind::exclusive) || !is_empty())
             return Error{Errc::busy, path_ + " is empty and locked; let its program close it"};
         TANIST_TRY(remove_wal_of(path_));

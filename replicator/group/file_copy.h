@@ -57,7 +57,8 @@ class FileCopy {
   private:
     Result<bool> follow(Pack& pack, uint64_t bytes_max);
     Result<bool> repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max);
-    Status check_unknown_file() const;
+    Result<bool> is_needless_link(Pack& pack, const PackedFile& packed) const;
+    Result<bool> needs_saving(Pack& pack, const PackedFile& packed) const;  // if it differs
     Result<bool> refresh(FileView& view);
     Status save(FileView& view, const std::string& folder);
     // `pages` are those that the file lacked when it had the stamp `compared`.

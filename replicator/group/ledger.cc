@@ -56,6 +56,19 @@ bool is_unchanged(const std::string& path, const FilePlace& place) {
     return stamp && *stamp == place.stamp;
 }
 
+bool has_no_later_wal(const std::string& path, const FilePlace& place) {
+    const Result<File> wal = File::open_unchecked(path + "-wal", File::Mode::read);
+    if (!wal) return wal.error().code == Errc::not_found;
+    uint8_t bytes[kWalHeaderBytes];
+    const Result<size_t> got = wal->read_at(0, bytes);
+    if (!got || *got == 0) return got.ok();
+    const Result<WalHeader> header = decode_wal_header(bytes);
+    if (!header || header->salt != place.wal.salt) return false;
+    uint8_t next[kWalFrameHeaderBytes] = {};
+    return wal->read_at(wal_frame_offset(place.wal.max_frame + 1, header->page_bytes), next) &&
+           decode_wal_frame_header(next).salt != header->salt;
+}
+
 Status refuse_own_node(const std::string& path) {
     if (!path_exists(path + "-tanist/node") || !stat_path(path + "-tanist")) return ok_status();
     return invalid(path +
@@ -187,7 +200,8 @@ Status Ledger::refuse_if_served(const std::string& name) const {
     if (!stamp || stamp->identity() == get(name).place.stamp.identity()) return ok_status();
     for (const std::string& other : names_of(stamp->identity())) {
         if (std::filesystem::equivalent(path, layout_.path_of(other), absent))
-            return invalid(path + " is a second name of " + other + "; replace it with a copy");
+            return invalid(path + " is a second name of " + other +
+                           ", so their commits may mix; replace it with a copy");
     }
     return ok_status();
 }

@@ -40,6 +40,8 @@ inline int64_t tag_of_earlier_boot(int64_t tag) { return tag & ~int64_t{1}; }
 bool is_at_rest(const std::string& path, const FilePlace& place);
 // The same. Requires: the caller has found no WAL before.
 bool is_unchanged(const std::string& path, const FilePlace& place);
+// True if the -wal of `path` surely has no frame that was written after `place`.
+bool has_no_later_wal(const std::string& path, const FilePlace& place);
 Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` exists
 
 // The pages of either side, up to `last`, in which file and pack may differ. Requires: one page

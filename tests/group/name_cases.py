@@ -9,15 +9,22 @@ def reports(lab, node, words):
 
 
 def link_over(source, target):
-    os.link(source, 'link'), os.rename('link', target)
+    os.link(source, target + '.new'), os.rename(target + '.new', target)
 
 
 @case
 def a_replica_mixes_no_databases_that_were_made_one_file(lab):
     create('a/x.db', 0), shutil.copy('a/x.db', 'a/y.db'), lab.cluster(), link_over('b/x.db', 'b/y.db')
     run('a/x.db', 'INSERT INTO t VALUES(1)'), run('a/y.db', 'INSERT INTO t VALUES(2)')
-    reports(lab, 'b', 'second name'), os.remove('b/y.db')
     shows('b/x.db', 0, 1), shows('b/y.db', 0, 2)
+    assert not lab.problems('b') and not lab.saved('b')
+
+
+@case
+def a_replica_neither_writes_nor_removes_a_link_that_never_was_its_database(lab):
+    create('a/x.db'), create('own', 7), lab.cluster(), os.link('own', 'b/y.db'), create('a/y.db', 1)
+    reports(lab, 'b', 'second name'), os.remove('b/y.db'), shows('b/y.db', 1)
+    assert values('own') == [7]
 
 
 @case
@@ -141,3 +148,27 @@ def a_lock_of_the_whole_file_is_not_taken_for_an_engine(lab):
     holder = lab.spawn([sys.executable, '-c', "import fcntl, signal; fcntl.lockf(f := open('x.db'), fcntl.LOCK_SH), print(flush=True), signal.pause()"],
                        'holder.log', stdout=subprocess.PIPE)
     assert holder.stdout.readline() and why_not_opened(lab, 'link.db') is None
+
+
+@case
+def a_replica_goes_on_after_its_file_was_linked_to_a_backup(lab):
+    create('a/x.db', 1), lab.cluster(), shows('b/x.db', 1), lab.stop('b'), shutil.copy('b/x.db', 'backup')
+    link_over('backup', 'b/x.db'), lab.start('b'), run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)
+    assert values('backup') == [1]
+
+
+@case
+def a_replica_keeps_a_link_whose_wal_has_commits_of_a_program(lab):
+    create('a/x.db', 1), create('own', 7), lab.cluster(), shows('b/x.db', 1), lab.stop('b'), link_over('own', 'b/x.db')
+    subprocess.run([sys.executable, '-c', "import os, sqlite3; (db := sqlite3.connect('b/x.db')).executescript('INSERT INTO t VALUES(8)'); os._exit(0)"])
+    lab.start('b'), reports(lab, 'b', 'second name'), lab.stop('b')
+    assert values('b/x.db') == [7, 8]
+
+
+@case
+def a_replica_keeps_a_link_until_its_copy_fits(lab):
+    lab.small_disk('b'), create('a/x.db', 1, megabytes=8), shutil.copy('a/x.db', 'a/y.db'), lab.cluster(), shows('b/x.db', 1), shows('b/y.db', 1)
+    lab.stop('b'), link_over('b/x.db', 'b/y.db'), subprocess.run(['fallocate', '-l', str(shutil.disk_usage('b').free - (4 << 20)), 'b/filler'])
+    lab.start('b'), reports(lab, 'b', 'make room')
+    assert values('b/y.db') == [1]
+    os.remove('b/filler'), eventually(lambda: os.stat('b/y.db').st_nlink == 1)
