@@ -64,26 +64,6 @@ Status prepare_database(const Options& options, const Layout& layout) {
     return ok_status();
 }
 
-// A fence writes the role before it takes WRITE for its mark, so the role is read under that lock.
-// A voter that steps down writes the mark first, so only its daemon may remove that.
-Result<bool> unmark_unless_fenced(const Layout& layout) {
-    if (!TANIST_TRY(is_marked_read_only(linked_sqlite(), layout.db))) return false;
-    WriteHold hold = TANIST_TRY(WriteHold::take(linked_sqlite(), layout.db, kUnmarkPatience,
-                                                {.leaves_wal_as_found = true}));
-    const Result<NodeFile> node = read_node_file(layout.node());
-    if (!node && node.error().code != Errc::not_found) return node.error();
-    if (node && (node->role != Role::primary || node->mark_pending || has_voters(layout)))
-        return false;
-    return hold.set_writable(true);
-}
-
-// Without a pack, only the copied directory has the patterns.
-Status keep_patterns_of_copy(const Layout& copy) {
-    if (path_exists(copy.db) || !path_exists(copy.patterns())) return ok_status();
-    const Patterns patterns = TANIST_TRY(Patterns::read(copy));
-    return write_patterns_of_copy(patterns, copy.root());
-}
-
 // The packer tries again for a file that keeps its mark, and reports it.
 Status unmark_files(const Layout& group) {
     const std::vector<std::string> names = TANIST_TRY(list_files(group));
@@ -96,6 +76,28 @@ Status unmark_files(const Layout& group) {
         if (marked && *marked && successor && !*successor) TANIST_TRY(view.set_mark(false, place));
     }
     return ok_status();
+}
+
+// A fence writes the role before it takes WRITE for its mark, so the role is read under that lock.
+// A voter that steps down writes the mark first, so only its daemon may remove that.
+Result<bool> unmark_unless_fenced(const Layout& layout) {
+    if (!TANIST_TRY(is_marked_read_only(linked_sqlite(), layout.db))) return false;
+    WriteHold hold = TANIST_TRY(WriteHold::take(linked_sqlite(), layout.db, kUnmarkPatience,
+                                                {.leaves_wal_as_found = true}));
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (!node && node.error().code != Errc::not_found) return node.error();
+    if (node && (node->role != Role::primary || node->mark_pending || has_voters(layout)))
+        return false;
+    // The pack's mark goes last, so that the repetition of an interrupted command does the rest.
+    if (layout.is_group()) TANIST_TRY(unmark_files(layout));
+    return hold.set_writable(true);
+}
+
+// Without a pack, only the copied directory has the patterns.
+Status keep_patterns_of_copy(const Layout& copy) {
+    if (path_exists(copy.db) || !path_exists(copy.patterns())) return ok_status();
+    const Patterns patterns = TANIST_TRY(Patterns::read(copy));
+    return write_patterns_of_copy(patterns, copy.root());
 }
 
 }  // namespace
@@ -130,7 +132,7 @@ Exit run_init(const Options& options) {
     if (!unsafe.empty()) return invalid(unsafe);
     TANIST_TRY(prepare_database(options, layout));
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
-    if (layout.is_group() && (mended || was_replica)) TANIST_TRY(unmark_files(layout));
+    if (layout.is_group() && was_replica && !mended) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
     Findings findings;
     find_files(layout, findings);
