@@ -345,12 +345,17 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
     Result<MemberList> before = read_member_list(layout);
     if (!before && before.error().code == Errc::io) return before.error();
     const bool removes = command.kind == OperatorCommand::Kind::members_remove;
+    const Result<Bytes> untold = read_file(layout.untold(), kMemberListBytesMax);
     const auto repeated = removes ? begin_removal(layout, before, command.node) : std::nullopt;
     if (repeated) before = *repeated;
     const Status changed = repeated ? ok_status() : change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
     // A list that is in place spreads, even if it is not durable here.
-    if (!changed && changed.error().code != Errc::unknown_outcome) return changed.error();
+    if (!changed && changed.error().code != Errc::unknown_outcome) {
+        // The last removal is still the one before.
+        if (removes && untold) static_cast<void>(replace_file(layout.untold(), *untold));
+        return changed.error();
+    }
     const Result<Control> control = Control::open(layout.control(), false, false);
     // The removed member may have been the only replica with the records up to safe_lsn.
     if (removes && control) (*control)->safe_lsn = 0;

@@ -262,7 +262,7 @@ def the_steps_after_a_leak_of_the_primarys_identity_work_for_voters(lab):
 @case
 def a_repeated_removal_tells_the_node_that_was_away(lab):
     keyed_cluster(lab), lab.stop('c')
-    assert lab.must('members', 'remove', 'a', 'c')['not_told']
+    assert lab.must('members', 'remove', 'a', 'c')['not_told'] and 'error' in lab.tanist('members', 'remove', 'a', lab.endpoint('a'))
     lab.start('c'), lab.must('members', 'remove', 'a', 'c'), eventually(lambda: 'was removed' in lab.problems('c'))
     assert 'no member is named' in str(lab.tanist('members', 'remove', 'a', 'c'))
 
