@@ -88,9 +88,10 @@ Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
                      "tanistd got the command and has ended before it answered, so the outcome is "
                      "not known; run tanist status on each member"};
     }
-    return Error{Errc::unknown_outcome,
-                 "tanistd took the command and did not answer in time; see: tanist status " +
-                     shell_word(ask.target)};
+    return Error{
+        Errc::unknown_outcome,
+        "tanistd did not answer in time, and may not have got the command; see: tanist status " +
+            shell_word(ask.target)};
 }
 
 // `code` decides the outcome. `kind` says what has failed; an earlier version sends none.

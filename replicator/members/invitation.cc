@@ -27,8 +27,8 @@ InviteAnswer present(const std::optional<Invitation>& invitation, ByteView secre
     }
     if (!invitation->used_by.is_zero()) {
         return {"the invitation has been used already, by key " + to_string(invitation->used_by) +
-                    "; if that was not you, it was stolen: remove the new node's -tanist directory "
-                    "and start it again",
+                    "; if that was never this primary's key, it was stolen; in any case, remove "
+                    "the new node's -tanist directory and start it again",
                 false, true};
     }
     if (now_unix_ns < invitation->expires_unix_ns) return {"", false};

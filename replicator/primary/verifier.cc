@@ -146,8 +146,8 @@ Status Verifier::resync(const std::string& endpoint) {
     }
     return Error{
         Errc::unreachable,
-        endpoint + (begun ? " failed or went away during the sync, or is held; see its status, and "
-                            "run this again"
+        endpoint + (begun ? " failed or went away during the sync, or is held (`tanist hold "
+                            "--release` ends that); see its status, and run this again"
                           : " does not follow just now; see: tanist status " + layout_.argument())};
 }
 

@@ -63,6 +63,16 @@ std::string fence_advice(const Control& control, const Layout& layout) {
            "` restores it, when this node is still the rightful primary";
 }
 
+// A group's replica may have followed the restored databases before the restore reached the pack.
+std::string set_back_advice(const Layout& layout) {
+    return std::string(
+               "fenced: a replica has commits that this primary lacks, as after a restore; to keep "
+               "them, ") +
+           (layout.is_group() ? "save the replica's .group-tanist/removed and " : "") +
+           "run `tanist promote` on that replica; to set them aside: tanist unfence " +
+           layout.argument();
+}
+
 std::string superseded_advice(const Layout& layout) {
     return "the epoch of " + layout.named() +
            " has ended, and it becomes a replica; until then programs without the extension may "

@@ -19,6 +19,8 @@ std::string stopped_advice(const Layout& layout, Role role, bool is_superseded);
 std::string restart_advice(const Control& control, const Layout& layout);
 // What a fence refuses, and how to end or complete it.
 std::string fence_advice(const Control& control, const Layout& layout);
+// For a primary that has fenced itself, because a replica has more commits.
+std::string set_back_advice(const Layout& layout);
 // For a former primary that is no replica yet. No command lets it write.
 std::string superseded_advice(const Layout& layout);
 

@@ -535,11 +535,7 @@ Json status_document(const Layout& layout) {
     if (node->superseded_by.value != 0) json["superseded_by"] = node->superseded_by.value;
     if (node->behind) {
         json["set_back"] = true;
-        add_problem(
-            json, "set_back",
-            "fenced: a replica has commits that this primary lacks, as after a restore; to keep "
-            "them, run `tanist promote` on that replica; to set them aside: tanist unfence " +
-                layout.argument());
+        add_problem(json, "set_back", set_back_advice(layout));
     }
     if (control) {
         add_live(json, *control, layout, node->role);
