@@ -130,7 +130,7 @@ groups:
           description: "Run tanist hold --release."
 
       - alert: TanistReplicaBehind
-        expr: tanist_replica_lag_seconds > 30 and tanist_replica_connected == 1
+        expr: tanist_replica_lag_seconds > 30 and max_over_time(tanist_replica_connected[2m]) == 1
         for: 5m
         labels: {severity: warning}
         annotations:

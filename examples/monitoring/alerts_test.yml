@@ -83,6 +83,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="TanistReplicaBehind"}', value: 1}
 
+  - name: a replica that connects again and again, and gets nothing, is behind
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x15}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x15}
+      - {series: 'tanist_replica_connected{job="tanist", database="app", instance="a"}', values: 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1}
+      - {series: 'tanist_replica_lag_seconds{job="tanist", database="app", instance="a"}', values: 0+60x15}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistReplicaBehind"}', value: 1}
+
   - name: what a node reports is passed on
     interval: 15s
     input_series:

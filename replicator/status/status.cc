@@ -411,7 +411,7 @@ void add_differences(Json& json, const Control& control, const Layout& layout, R
     if (role == Role::replica || role == Role::witness) return;
     const Result<Json> verified = verified_json(layout, control);
     json["verified"] = verified ? *verified : Json();
-    if (role != Role::primary) return;
+    if (role != Role::primary) return live ? count_verified(json) : void();
     add_problem(json, "differs",
                 verified
                     ? why_unequal(json)
@@ -484,8 +484,10 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (follows_files || path_exists(layout.archive_rule()))
         add_notice(json, describe_overridden(layout, follows_files ? "" : "archive"));
     if (!follows_files) add_notice(json, describe_service_rule(layout));
-    // A silent engine does not know of the commits since it last read the WAL.
-    if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
+    // A silent engine does not know of the newest commits.
+    for (const char* unknown : {"data_at_risk", "lag"}) {
+        if (!silence.empty() && json.contains(unknown)) json[unknown] = nullptr;
+    }
     json["application"] = said_by_application(layout);
     if (live) add_running(json, control, layout, role, now);
 }

@@ -1,8 +1,10 @@
 """What monitors see of a node, also if many ask at once."""
+import re
 import socket
 import struct
 import urllib.request
 
+from crowd_cases import frozen
 from groups import *
 from member_cases import keyed_cluster, switch_over
 from voter_cases import elect
@@ -125,3 +127,35 @@ def the_time_of_a_fence_counts_as_a_replicas_lag(lab):
     assert 'primary that is fenced' in lab.must('backup', 'b', 'copy')['warning']
     assert 'perhaps' in subprocess.check_output([lab.build + '/tanist', 'status', 'b'], text=True)
     answers(address, '/replica', 200), lab.must('unfence', 'a'), answers(address, '/replica?lag=1s', 200)
+
+
+def doctor_says(lab, target):
+    return subprocess.run([lab.build + '/tanist', 'doctor', target], capture_output=True, text=True).stdout
+
+
+@case
+def the_doctor_fails_if_no_engine_has_ever_shipped(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), lab.start('b'), lab.add('a', 'b')
+    assert re.search('fail replicas: .* may lack all data', doctor_says(lab, 'a'))
+
+
+@case
+def the_doctor_fails_for_a_replica_that_is_far_behind_and_warns_of_a_hold(lab):
+    create('a/x.db'), lab.cluster('abc'), lab.must('hold', 'c')
+    with lab.hanging_thread('b', 'apply'):
+        run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(200000))')
+        eventually(lambda: re.search(r'fail replicas: \S*b.sock is \d+ s behind', doctor_says(lab, 'a')))
+    eventually(lambda: 'fail replicas' not in doctor_says(lab, 'a'))
+    assert 'warn daemon: held' in doctor_says(lab, 'c')
+
+
+def watched_line(lab, target):
+    return subprocess.run(f'{lab.build}/tanist status {target} --watch | head -1', shell=True, capture_output=True, text=True).stdout
+
+
+@case
+def a_watched_line_shows_holds_problems_and_an_unknown_lag(lab):
+    create('a/x.db'), lab.cluster(), lab.must('hold', 'b'), pathlib.Path('a/bad.db').write_bytes(b'x' * 5000)
+    eventually(lambda: ' held' in watched_line(lab, 'b') and 'with a problem: 1' in watched_line(lab, 'a'))
+    with frozen(lab, 'b'):
+        eventually(lambda: re.search(r'silent behind unknown .*\| .*done nothing', watched_line(lab, 'b')))

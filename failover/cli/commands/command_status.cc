@@ -310,11 +310,18 @@ std::string render_line(const Json& status) {
     const Json& engine = at(status, "engine");
     std::string line = text(status, "role") + " " + text(status, "position") + " engine ";
     line += !flag(engine, "alive") ? "stopped" : flag(engine, "answers") ? "running" : "silent";
-    if (text(status, "role") == "replica") return line + " behind " + say_lag(at(status, "lag"));
-    line += " at risk " + say_lag(at(status, "data_at_risk"));
+    line += text(status, "role") == "replica" ? " behind " + say_lag(at(status, "lag"))
+                                              : " at risk " + say_lag(at(status, "data_at_risk"));
+    if (flag(at(status, "late"), "held")) line += " held";
     for (const Json& replica : at(status, "replicas")) {
         line += " | " + text(replica, "endpoint") + " " + text(replica, "state") + " behind " +
                 say_lag(at(replica, "lag"));
+    }
+    if (const uint64_t count = number(at(status, "databases"), "with_problem"))
+        line += " | databases with a problem: " + std::to_string(count);
+    for (const std::string& why :
+         {text(status, "alarm"), text(status, "problem"), text(at(status, "archive"), "failing")}) {
+        if (!why.empty()) line += " | " + printable(why);
     }
     return line;
 }

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cmath>
 
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/groups.h"
@@ -69,6 +70,10 @@ void find_unlogged(const Layout& layout, const LastChange& last, Findings& findi
                         engine_command(layout)});
 }
 
+bool has_engine(const Layout& layout, const Json& status) {
+    return flag(at(status, "engine"), "alive") || engine_lives(layout.ship_lock());
+}
+
 std::string damage_at_last_start(const Layout& layout) {
     const Result<Control> control = Control::open(layout.control(), false, false);
     return control && (*control)->problem_topic == Topic::damage ? control->problem() : "";
@@ -105,6 +110,9 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
         findings.warns(check, "no primary is connected",
                        "run `tanist doctor` on the primary; if there is none, see: tanist status " +
                            layout.argument());
+    if (flag(at(status, "late"), "held"))
+        findings.warns(check, "held: its readers see old data, and it cannot be promoted",
+                       "tanist hold --release " + layout.argument());
     if (std::string notice = text(status, "notice"); !notice.empty()) {
         findings.warns(check, notice, "check that this is intended");
     }
@@ -310,6 +318,18 @@ void find_successor(const Json& status, const PolledStatus& said, Findings& find
     }
 }
 
+// For a replica that lags on purpose, only its log counts.
+void find_lag(const Json& status, const std::string& endpoint, Findings& findings) {
+    constexpr double kLongLagSeconds = 30;
+    for (const Json& replica : at(status, "replicas")) {
+        const double seconds = real(at(replica, "lag"), "seconds").value_or(0);
+        if (text(replica, "endpoint") != endpoint || seconds <= kLongLagSeconds) continue;
+        findings.fails("replicas",
+                       endpoint + " is " + std::to_string(std::lround(seconds)) + " s behind",
+                       "if that does not shrink, check its status, its disk and the network to it");
+    }
+}
+
 void find_replicas(const Layout& layout, const Json& status, const LastChange& last,
                    Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
@@ -338,7 +358,13 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             findings.fails("replicas",
                            endpoint + " lacks the commits after " + to_string(said.log_end),
                            engine_command(layout));
+        } else if (said.role == "replica" && !path_exists(layout.log()) &&
+                   !has_engine(layout, status)) {
+            findings.fails("replicas",
+                           endpoint + " may lack all data, because no engine has begun a log here",
+                           engine_command(layout));
         } else if (said.reached) {
+            find_lag(status, endpoint, findings);
             findings.passes("replicas", endpoint + " answers");
             if (said.role == "replica") find_successor(status, said, findings);
         } else if (!said.asked) {
@@ -433,7 +459,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     find_failover(status, findings);
     LastChange last;
     find_log(layout, status, last, findings);
-    const bool runs = flag(at(status, "engine"), "alive") || engine_lives(layout.ship_lock());
+    const bool runs = has_engine(layout, status);
     if (runs) last = {};
     if (node->role == Role::primary) {
         if (!runs && path_exists(layout.log())) find_unlogged(layout, last, findings);
