@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <climits>
 #include <cstdio>
 #include <utility>
 
@@ -158,7 +157,8 @@ Status refuse_inherited_engine(const std::string& path) {
 
 // SQLite resolves links before it opens a file. This is the name that the program gave last. It
 // has no destructor: a program may open a database in an exit handler, after those have run.
-thread_local char last_given_name[PATH_MAX];
+// With a preload it takes room from each thread's stack. SQLite's own limit is 512 bytes.
+thread_local char last_given_name[1024];
 
 // A database may have been moved, and a link put in its place. Requires: `layout` has no node file.
 Status refuse_link_left_behind(const Layout& layout) {
@@ -187,7 +187,9 @@ Status refuse_new_database(const Layout& layout, const NodeFile& node) {
 
 }  // namespace
 
-void record_given_name(const char* name) { std::snprintf(last_given_name, PATH_MAX, "%s", name); }
+void record_given_name(const char* name) {
+    std::snprintf(last_given_name, sizeof last_given_name, "%s", name);
+}
 
 void write_to_engine_log(const DatabaseFile& file, const std::string& sentence) {
     const ActingAsOwner owner(file.layout.db);

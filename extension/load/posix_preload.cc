@@ -10,6 +10,7 @@
 #include <dlfcn.h>
 
 #include <atomic>
+#include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <string>
@@ -172,10 +173,12 @@ void preload() {
 }
 
 __attribute__((constructor)) void at_load() {
+    const int before = errno;  // C promises a program that errno is 0 at its start
     try {
         if (preloaded()) preload();
     } catch (...) {  // the program goes on without replication
     }
+    errno = before;
 }
 
 }  // namespace
