@@ -71,7 +71,10 @@ void Leader::resume(Epoch epoch) {
 void Leader::on_barrier_appended(Position at) {
     if (!active() || at.epoch != epoch()) return;
     voter_.on_own_barrier(at);
-    if (barrier_ == Lsn(0)) barrier_ = at.lsn;
+    if (barrier_ == Lsn(0)) {
+        barrier_ = at.lsn;
+        renews_since_ = now_;
+    }
     if (change_ == Change::proving && proof_ == Lsn(0)) proof_ = at.lsn;
     next_renew_ = now_;
     on_tick();
@@ -125,7 +128,33 @@ void Leader::renew() {
     if (config_.manual()) return;
     // L6: a node that cannot write its log must not keep its lease.
     if (disk_stalls()) return release_for_disk("the log's disk makes no progress");
-    send_to_others(Renew{epoch(), now_, log_.end.position, shared_watermark(), policy_});
+    const Renew renewal{epoch(), now_, log_.end.position, shared_watermark(), policy_};
+    for (const NodeKey& voter : config_.voters()) {
+        if (voter != self()) send(voter, may_renew(voter) ? Message(renewal) : PromiseAsk{});
+    }
+}
+
+// A voter's answers may be lost while the renewals arrive, as if this node's port is closed. Its
+// promise would then prevent every election. A PromiseAsk gets an answer, too, and binds nobody.
+bool Leader::may_renew(const NodeKey& voter) const {
+    if (now_ < lease_until_ || is_authority(voter)) return true;
+    const auto peer = peers_.find(voter);
+    return now_ < std::max(renews_since_, peer == peers_.end() ? Instant{0} : peer->second.spoke) +
+                      timing_.lease;
+}
+
+std::vector<NodeKey> Leader::unheard() const {
+    std::vector<NodeKey> voters = config_.voters();
+    std::erase_if(voters, [&](const NodeKey& voter) {
+        return !active() || barrier_ == Lsn(0) || voter == self() || may_renew(voter);
+    });
+    return voters;
+}
+
+void Leader::on_message_from(const NodeKey& voter) {
+    if (!active()) return;
+    if (!may_renew(voter)) next_renew_ = now_;
+    peers_[voter].spoke = now_;
 }
 
 void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {

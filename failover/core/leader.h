@@ -12,6 +12,7 @@
 // Lease: each voter counts with the sending time of the newest renewal that it answered. The lease
 // ends timing.lease after the majority-th newest of these times. Commits need acknowledgements,
 // and that a lease has begun: then a majority has this config. The gate needs a lease that lasts.
+// Without a lease, only the voters that were heard within timing.lease get renewals.
 //
 // Commit rule (C1): the watermark moves to LSN i when record i belongs to this epoch, this node has
 // synced it, and k sync members acknowledged it as durable, in this epoch.
@@ -46,6 +47,7 @@ class Leader : NodePart {
     void begin(const Token& token);
     void resume(Epoch epoch);  // see NodeStart::leads
     void on_barrier_appended(Position at);
+    void on_message_from(const NodeKey& voter);  // of any kind
     void on_renew_ack(const NodeKey& from, const RenewAck& ack);
     void on_acknowledged(const Acknowledgement& ack);
     void on_policy_stored(const NodeKey& from, const PolicyStored& stored);
@@ -90,6 +92,7 @@ class Leader : NodePart {
     std::vector<NodeKey> reachable() const;
     std::vector<NodeKey> renewing(Instant at) const;  // the voters that support the lease
     std::vector<NodeKey> suspects() const;            // the voters that keep sending EndAsk
+    std::vector<NodeKey> unheard() const;             // the voters that get no renewals
     Instant deadline() const;
     void check_invariants() const;
 
@@ -100,11 +103,13 @@ class Leader : NodePart {
         Lsn durable, applied;  // as acknowledged in this epoch
         bool has_acked = false;
         Instant heard{0};
+        Instant spoke{0};  // its last message as a voter
         Instant suspect_until{0};
     };
     enum class Change { none, storing_weaker, proving, storing };
 
     void renew();
+    bool may_renew(const NodeKey& voter) const;
     void recompute_lease();
     void recompute_committed();
     bool counts(const NodeKey& node, const Peer& peer) const;  // its acks count for commits
@@ -130,6 +135,7 @@ class Leader : NodePart {
     std::optional<Token> token_;  // none after resume()
     std::map<NodeKey, Peer> peers_;
     // Lease.
+    Instant renews_since_{0};
     Instant next_renew_{0};
     Instant lease_until_{0};
     Instant without_lease_since_{0};

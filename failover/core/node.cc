@@ -140,8 +140,9 @@ void Node::handle(const Event& event) {
     const OneOf handlers{
         [](const event::Tick&) {},
         [&](const event::Received& e) {
-            if (e.from != self() && config_.votes(e.from) && !is_authority(e.from))
-                receive(e.from, e.message);
+            if (e.from == self() || !config_.votes(e.from) || is_authority(e.from)) return;
+            leader_.on_message_from(e.from);
+            receive(e.from, e.message);
         },
         [&](const event::Persisted& e) { voter_.on_persisted(e.serial); },
         [&](const event::PersistFailed& e) { halt(e.reason); },
@@ -306,6 +307,7 @@ NodeView Node::view() const {
     view.announced = leader_.announced();
     view.may_have_rival = leader_.may_have_rival();
     view.suspect_voters = leader_.suspects();
+    view.unheard_voters = leader_.unheard();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;
     if (!leader_.active()) view.refusals = candidate_.refusals();

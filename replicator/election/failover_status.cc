@@ -181,6 +181,23 @@ std::string why_withheld(const FailoverFacts& facts) {
            cause + "; to accept the loss, stop its tanistd and run `tanist promote` on a replica";
 }
 
+// A voter sends its list on this node's connection, and its votes and answers on its own.
+std::string why_unheard(const FailoverFacts& facts) {
+    constexpr Nanos kListArrivesWithin = 3s;
+    const Member* self = facts.list.find(facts.self);
+    for (const NodeKey& voter : facts.view.unheard_voters) {
+        const Instant heard = facts.link.heard_at(voter);
+        // After an ordinary cut, the last list is older than the end of the lease.
+        if (heard < facts.view.lease_until || boot_now() - heard > kListArrivesWithin ||
+            heard.ns == 0 || self == nullptr)
+            continue;
+        return "this primary has no lease: " + facts.list.name_of(voter) +
+               " runs, but cannot connect to it at " + self->endpoint +
+               "; open that port, or stop this tanistd and run `tanist status` on a replica";
+    }
+    return "";
+}
+
 // Returns why the loss of the primary would stop writes now, or "".
 std::string problem_of(const FailoverFacts& facts) {
     if (std::string withheld = why_withheld(facts); !withheld.empty()) return withheld;
@@ -188,6 +205,7 @@ std::string problem_of(const FailoverFacts& facts) {
         return "the disk of this node is full, fails or hangs, so the node cannot lead and may be "
                "unable to vote; make room or repair the disk";
     }
+    if (std::string unheard = why_unheard(facts); !unheard.empty()) return unheard;
     std::string why = authority_problem(facts);
     if (facts.leaderless)
         return "no primary is known to take writes; `tanist status` on this machine names the way "

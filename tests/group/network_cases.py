@@ -259,3 +259,30 @@ def distant_voters_keep_their_connections_when_a_voter_is_added(lab):
         before = eventually(lambda: len(callers := callers_of_primary()) == 2 and callers)
         lab.start('w'), lab.add('a', 'w'), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 4), takes_writes(lab, 'a')
         assert before & callers_of_primary()
+
+
+def cluster_on_networks(lab, nodes, *options, **settings):
+    """The tool runs on the network of a."""
+    lab.own_networks(nodes), use_invitations(lab), create('a/x.db')
+    lab.tanist = lambda *words: json.loads(lab.spawn_on('a', [lab.build + '/tanist', *words, '--json'], 'tool.log').communicate()[0])
+    lab.endpoint = lambda node: f'tcp://10.0.0.{ord(node)}:7400'
+    lab.cluster(nodes, *options, **settings)
+
+
+def close_port_of_primary(lab, verb='add'):
+    [lab.ip(node, f'rule {verb} to 10.0.0.{ord("a")} ipproto tcp dport 7400 blackhole') for node in 'bc']
+
+
+@case
+def a_primary_whose_port_is_closed_is_replaced(lab):
+    cluster_on_networks(lab, 'abc', *AUTOMATIC, ack='durable:1'), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3)
+    takes_writes(lab, 'a'), close_port_of_primary(lab)
+    eventually(lambda: any(not failure(lab.connect(node + '/x.db'), 'INSERT INTO t VALUES(1)') for node in 'bc'))
+
+
+@case
+def a_paused_primary_names_its_closed_port(lab):
+    cluster_on_networks(lab, 'abc', *AUTOMATIC, ack='durable:1'), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3)
+    takes_writes(lab, 'a'), lab.must('pause', 'a'), close_port_of_primary(lab)
+    eventually(lambda: 'cannot connect to it at tcp://10.0.0.97:7400' in lab.problems('a'))
+    close_port_of_primary(lab, 'delete'), takes_writes(lab, 'a')

@@ -99,7 +99,8 @@ struct Release {
     ReleaseCert cert;
     bool operator==(const Release&) const = default;
 };
-// A voter that lost its hard state -> all others: what have you promised?
+// A voter that lost its hard state -> all others: what have you promised? A leader without a lease
+// asks, too, and only wants any answer.
 struct PromiseAsk {
     uint64_t nonce = 0;
     bool operator==(const PromiseAsk&) const = default;

@@ -186,6 +186,7 @@ struct ClusterFixture {
     std::vector<Gate> gates;
     std::vector<std::string> reports;
     std::map<int, bool> cut;
+    std::map<int, bool> deaf;  // to the messages of voters
     Instant now{1'000'000'000'000};
     uint64_t appended = 0;
     std::optional<AuthorityRecord> authority_record;
@@ -242,7 +243,7 @@ struct ClusterFixture {
         return {!authority_is_full, {}};
     }
     void send_to(int from, int to, const Message& message) {
-        if (cut[from] || cut[to] || static_cast<size_t>(to) >= nodes.size()) return;
+        if (cut[from] || cut[to] || deaf[to] || static_cast<size_t>(to) >= nodes.size()) return;
         step(to, event::Received{key_of(from), message});
     }
     // A record of `epoch` in the node's own log, synced at once; a barrier if it is the first.

@@ -84,6 +84,25 @@ TEST_CASE_FIXTURE(Three, "node: B17a, a primary that is alone closes its gate, t
     CHECK_FALSE(is_open(old));
 }
 
+TEST_CASE_FIXTURE(Three, "node: a primary that sends and hears no answer is replaced") {
+    deaf[old] = true;
+    run(config.timing.lease + config.timing.promise + 500ms);
+    CHECK(is_open(other(old)) != is_open(3 - old - other(old)));
+    CHECK_FALSE(is_open(old));
+}
+
+TEST_CASE("node: a primary gets its lease back from a witness, which never speaks first") {
+    ClusterFixture cluster;
+    cluster.make(config_of(2, 1, 0));
+    cluster.run(1s);
+    const int leader = cluster.primary();
+    cluster.cut[1 - leader] = cluster.cut[2] = true;
+    cluster.run(10s);
+    cluster.cut[2] = false;
+    cluster.run(cluster.config.timing.heartbeat + 10ms);
+    CHECK(cluster.is_open(leader));
+}
+
 TEST_CASE_FIXTURE(Three, "node: an old primary that returns steps down before it serves") {
     cut[old] = true;
     run(6s);
