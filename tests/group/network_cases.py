@@ -286,3 +286,10 @@ def a_paused_primary_names_its_closed_port(lab):
     takes_writes(lab, 'a'), lab.must('pause', 'a'), close_port_of_primary(lab)
     eventually(lambda: 'cannot connect to it at tcp://10.0.0.97:7400' in lab.problems('a'))
     close_port_of_primary(lab, 'delete'), takes_writes(lab, 'a')
+
+
+@case
+def a_primary_names_the_link_that_drops_large_packets(lab):
+    cluster_on_networks(lab, 'ab'), lab.ip('a', 'link set eth0 gso_max_segs 1'), lab.ip('bridge', 'link set to_b mtu 1000')
+    run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(10000))'), eventually(lambda: 'MTU' in str(lab.must('status', 'a')['replicas']))
+    lab.ip('bridge', 'link set to_b mtu 1500'), eventually(lambda: lab.must('status', 'a')['replicas'][0]['reason'] == '')

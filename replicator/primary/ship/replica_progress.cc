@@ -25,6 +25,7 @@ constexpr uint64_t kInstalledBytesPerSecond = 10u << 20;
 // takes over after this many sessions have ended this far into the same record.
 constexpr int kBrokenTransfersMax = 3;
 constexpr uint64_t kBrokenTransferBytes = 2u << 20;
+constexpr int kFruitlessSessionsUntold = 3;
 
 // splitmix64.
 uint64_t next_random(uint64_t& state) {
@@ -65,10 +66,11 @@ struct ReplicaProgress::State {
     uint64_t credit = 0;
     uint64_t credit_at_received = 0;  // `credit` when `received` was last set
     int broken_transfers = 0;         // of the record after `received`
-    Lsn next;                         // the record to send next
-    uint64_t next_offset = 0;         // the first byte of it to send
-    bool sending = false;             // SendRecords is out, its Sent has not arrived
-    bool log_grew = true;             // worth another SendRecords
+    int fruitless_sessions = 0;  // in a row, which were welcomed and timed out before that record
+    Lsn next;                    // the record to send next
+    uint64_t next_offset = 0;    // the first byte of it to send
+    bool sending = false;        // SendRecords is out, its Sent has not arrived
+    bool log_grew = true;        // worth another SendRecords
     Lsn end_seen, committed_sent, synced_sent;
     LogPoint welcome_end;  // while checking
     Lsn sync_base, sync_end;
@@ -180,6 +182,10 @@ void ReplicaProgress::State::fail(std::string why, bool by_refusal) {
     if (phase == Phase::streaming && !by_refusal &&
         credit - credit_at_received >= kBrokenTransferBytes)
         ++broken_transfers;
+    const bool got_nothing =
+        phase == Phase::streaming && !by_refusal && received < log.end.position.lsn;
+    fruitless_sessions =
+        got_nothing && now - started >= limits::kPeerSilentAfter ? fruitless_sessions + 1 : 0;
     stop_sync();
     if (phase != Phase::idle) emit(output::Disconnect{});
     phase = Phase::idle;
@@ -375,7 +381,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     }
     if (phase == Phase::streaming && (received != was[0] || !follows)) {
         credit_at_received = credit;
-        broken_transfers = 0;
+        broken_transfers = fruitless_sessions = 0;
         backoff = limits::kReconnectMin;
     }
     if (changed && phase == Phase::streaming) {
@@ -516,6 +522,10 @@ ReplicaProgressView ReplicaProgress::view() const {
     // A file that is lost after its last commit causes no lag.
     if (view.state == PeerState::streaming && !s.late_files.names.empty())
         view.reason = "a database is behind or missing there; see its status";
+    if (s.fruitless_sessions >= kFruitlessSessionsUntold)
+        view.reason =
+            "it connects, but no record arrives; check that the network carries large packets "
+            "(MTU)";
     view.node = s.node;
     view.received = s.received;
     view.durable = s.durable;
