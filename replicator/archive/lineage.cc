@@ -110,6 +110,7 @@ Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& hi
         }
         spans.push_back(
             {history, *origin, std::max(ended, origin->began), has_base, last.last.position});
+        spans.back().has_offer = !catalog.offers.empty();
     }
     order_by_descent(spans, utc_time_of(unix_now_ns()));
     return spans;
@@ -162,6 +163,14 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
     const auto* time = std::get_if<UtcTime>(&target);
     const auto* position = std::get_if<Position>(&target);
     const auto first = std::ranges::find(spans, true, &HistorySpan::has_base);
+    if (const auto offered = std::ranges::find(spans, true, &HistorySpan::has_offer);
+        first == spans.end() && offered != spans.end()) {
+        return Error{
+            Errc::not_found,
+            offered->history.where() +
+                " has only bases that the primary has not checked, or has rejected as damaged; to "
+                "use them at that risk, move its folder hashes away, and restore with --check"};
+    }
     if (first == spans.end()) {
         return Error{Errc::not_found, spans.back().history.where() +
                                           " has no base, so nothing can be restored from it; wait "

@@ -16,6 +16,7 @@ struct HistorySpan {
     bool has_base = false;
     Position end = {};
     bool is_misdated = false;  // its times contradict those of an ancestor or of a child
+    bool has_offer = false;    // see Catalog::offers
 
     // Whether this history is the parent of `child`, and grew after the child began.
     bool outgrew(const HistorySpan& child) const {

@@ -37,6 +37,7 @@ class Planner {
 
     Result<RestorePlan> operator()(Latest) const {
         if (timelines_.empty()) return no_log_files();
+        TANIST_TRY(refuse_cut_log());
         RestorePlan chosen =
             TANIST_TRY(plan(timelines_.front(), end_of(*timelines_.front().logs.back())));
         for (const Timeline& branch : timelines_) {
@@ -92,11 +93,13 @@ class Planner {
         if (found.empty()) return later == nullptr ? no_log_files() : gap_before(*later);
         const auto [timeline, nearest] =
             std::ranges::max(found, {}, [](const auto& one) { return one.second.time; });
+        if (nearest.point == catalog_.tip()->last) TANIST_TRY(refuse_cut_log());
         RestorePlan chosen = TANIST_TRY(plan(*timeline, nearest));
         for (const auto& [unused, mark] : found) {
             if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
         }
-        if (chosen.base.time > wanted)
+        // A quiet database gets a base long after its last record.
+        if (chosen.base.time > wanted && chosen.base.last.position != chosen.target)
             chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
         // A successor that has just synced continues no file, so the discarded tail is no branch.
         for (const Timeline* next = timelines_.data(); next != timeline; ++next) {
@@ -209,6 +212,24 @@ class Planner {
         return missing(
             "has a gap after " + say(end_of(before)) + ": " + cause + ", and " +
             (base == nullptr ? "no base follows" : "the next base is at " + say(end_of(*base))));
+    }
+
+    // A base counts only when the log files have reached it. So a later base proves that the last
+    // ones are lost, as in half a copy. A primary that was put back may have earlier bases there.
+    Status refuse_cut_log() const {
+        const ArchivedFile& tip = *catalog_.tip();
+        for (auto base = catalog_.bases.rbegin(); base != catalog_.bases.rend(); ++base) {
+            const auto spans = [&](const Timeline& timeline) { return timeline.spans(*base); };
+            if (base->id < tip.id || base->last.position <= tip.last.position ||
+                std::ranges::any_of(timelines_, spans))
+                continue;
+            const ArchivedFile& best = base->from == base->last ? *base : tip;
+            return missing("has lost its log files after " + say(end_of(tip)) +
+                           "; if it is a copy, complete it, or take the last state that is left "
+                           "with --to-position " +
+                           to_string(best.last.position));
+        }
+        return ok_status();
     }
 
     // Nothing shows whether commits have followed a base, so the operator must choose it.

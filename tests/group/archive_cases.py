@@ -1,4 +1,6 @@
 """Several nodes, copies or lives of one single database write to one archive."""
+import shutil
+
 from groups import *
 
 
@@ -303,3 +305,32 @@ def a_switchover_warns_while_the_archive_command_fails(lab):
     lab.serve('a', '--db', 'a/x.db', *options), lab.connect('a/x.db').executescript('INSERT INTO ballast VALUES(randomblob(600000));' * 5)
     has_problem(lab, 'a', 'archiving fails'), become_equal('a', 'b')
     assert 'may get a gap' in lab.must('switchover', 'a/x.db', '--to', 'b')['warning']
+
+
+def half_copy(lab):
+    """The archive has lost the log files between the commit of 1 and its second base, which has 1, 2 and 3."""
+    set_up(lab), commit(lab, 'a', 1), (kept := set(glob.glob('archive/*/log/*'))), commit(lab, 'a', 2, 3), lab.stop('a')
+    start(lab, 'a', '--base-every', '1s'), eventually(lambda: len(glob.glob('archive/*/base/*.zst')) > 1), lab.stop('a')
+    [os.remove(path) for path in set(glob.glob('archive/*/log/*')) - kept]
+
+
+@case
+def half_a_copy_of_an_archive_gives_no_old_state_as_the_newest(lab):
+    half_copy(lab)
+    for words in (), ('--to-time', '0s ago'):
+        assert 'has lost its log files' in (said := lab.tanist('restore', 'archive', 'out.db', *words)['error']['message'])
+    assert restored(lab, '--to-position', said.split('--to-position ')[1].split(';')[0]) == [1, 2, 3]
+
+
+@case
+def half_a_copy_of_an_archive_fills_no_empty_machine(lab):
+    half_copy(lab), shutil.rmtree('a'), os.mkdir('a')
+    assert 'has lost its log files' in lab.refusal('--db', 'a/x.db', '--archive', lab.folder + '/archive', '--restore-if-missing', 'true')
+    assert not os.path.exists('a/x.db')
+
+
+@case
+def a_base_of_a_quiet_database_blames_no_clock(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), (moment := lab.must('restore', 'archive', '--dry-run')['time'])
+    start(lab, 'a', '--base-every', '1s'), eventually(lambda: len(glob.glob('archive/*/base/*.zst')) > 1)
+    assert 'clock' not in str(lab.must('restore', 'archive', 'out.db', '--to-time', moment)['remarks'])
