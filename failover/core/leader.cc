@@ -83,6 +83,7 @@ void Leader::on_barrier_appended(Position at) {
 void Leader::step_down(const std::string& reason) {
     if (!active()) return;
     phase_ = LeaderPhase::none;
+    voter_.end_turn_of(self());
     lease_until_ = Instant{0};
     act(action::SetGate{gate_ = Gate{GateState::closed, epoch_}});
     act(action::StepDown{epoch_, reason});

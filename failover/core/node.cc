@@ -89,7 +89,10 @@ void Node::maintain() {
 void Node::settle() {
     do {
         leader_.yield_to(voter_.promised());
-        if (auto token = candidate_.take_token(); token && voter_.adopt(*token)) won_ = token;
+        if (auto token = candidate_.take_token(); token && voter_.adopt(*token)) {
+            won_ = token;
+            voter_.expect_leader(self());  // this node is silent while it stores the token
+        }
         if (won_ && voter_.promised() > won_->epoch()) won_.reset();
         // The token is durable before it is used.
         if (won_ && voter_.durable(voter_.hard_state().serial))

@@ -192,6 +192,9 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
     if (vote != hard_state_.voted) {
         promise_epoch(ask.terms.epoch);
         hard_state_.voted = vote;
+        // Slow disks may need longer than the patience. Each new election would then end the last.
+        grant_patience_ = std::min(
+            std::max(2 * grant_patience_, kGrantPatienceRounds * timing_.round), timing_.promise);
         // A candidate's own vote counts only in its token, which is durable before it is used. If a
         // manual candidate dies before, its vote must not depose a leader that nobody elects again.
         const bool with_token = config_.manual() && to == self();
@@ -199,7 +202,8 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
     }
     // A successor is silent while it stores its token. A slow disk must not cost it the role.
     const Nanos for_successor = is_successor(to) ? released_at_ + timing_.promise - now_ : Nanos(0);
-    be_patient(to, std::max(kGrantPatienceRounds * timing_.round, for_successor));
+    be_patient(to,
+               std::max({kGrantPatienceRounds * timing_.round, grant_patience_, for_successor}));
     const Grant grant =
         make_grant(ask.terms, counts_as_data(), hard_state_.policy, context_.signer);
     reply(promised_serial_, to, VoteGrant{ask.terms.epoch, ask.terms.nonce, grant});
@@ -244,7 +248,7 @@ bool Voter::knows_leader(Epoch epoch, const NodeKey& leader) const {
 void Voter::on_greeted(Epoch epoch, const NodeKey& leader) {
     if (!config_.manual() || epoch < hard_state_.promised) return;
     greeted_ = {epoch, leader};
-    end_turn_of(leader);
+    on_leader_heard(leader);
     // A release that did not end the role has never left this node: see NodeStart::leads.
     if (leader == self()) hard_state_.released = {};
     if (epoch == hard_state_.promised) return;
@@ -276,7 +280,7 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     if (mutant(Mutation::no_margin)) promise_->until = now_ + timing_.lease;
     act(action::NotePromise{from, renew.epoch, promise_->until});
     heard_leader_ = now_;
-    end_turn_of(from);  // from here on the promise protects the leader
+    on_leader_heard(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
     if (is_witness()) keep_watermark(renew);
     // The leader must know of the suspicion before it counts on this voter for an election.
@@ -354,6 +358,7 @@ void Voter::promise_epoch(Epoch epoch) {
 void Voter::promise_to_self(Epoch epoch, Instant until) {
     if (hard_state_.promised != epoch) return;
     promise_ = Promise{self(), epoch, until};
+    if (now_ < until) on_leader_heard(self());
     heard_leader_ = now_;
 }
 

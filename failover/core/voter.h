@@ -137,6 +137,10 @@ class Voter : NodePart {
         patience_until_ = now_ + time;
         encouraged_.reset();
     }
+    void on_leader_heard(const NodeKey& leader) {
+        end_turn_of(leader);
+        grant_patience_ = Nanos(0);
+    }
     bool is_in_turn(const VoteAsk& ask) const;
     CandidateRank rank_in(const VoteAsk& ask) const;
     void encourage(const VoteAsk& ask);
@@ -161,6 +165,7 @@ class Voter : NodePart {
     Instant withhold_until_{0};
     NodeKey patience_for_;  // until patience_until_ no other node gets a pre-vote
     Instant patience_until_{0};
+    Nanos grant_patience_{0};                    // doubles with each vote until a leader is heard
     std::optional<CandidateRank> encouraged_;    // rank of the candidate that got the pre-vote
     std::map<NodeKey, uint64_t> encouraged_at_;  // nonce of each candidate's last candidacy
     std::optional<ReleaseCert> release_;

@@ -242,3 +242,11 @@ def a_change_that_a_writer_has_prevented_costs_the_next_leader_no_second_electio
     remove(lab, path, 'v'), eventually(lambda: 'not changed yet' not in str(lab.must('status', path))), db.execute('ROLLBACK')
     lab.must('switchover', path, '--to', lab.endpoint(b))
     assert '.2, 3 voters' not in open(b + '.log').read()
+
+
+@case
+def voters_with_slow_disks_elect_within_a_few_epochs(lab):
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        a, b, c = elect(lab, 'abc', 'durable:1')
+    (before := lab.must('status', a)['epoch']), os.symlink('/ballot', 'slow'), lab.kill(a)
+    assert lab.must('status', lab.leader())['epoch'] <= before + 6

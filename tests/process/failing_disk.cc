@@ -10,7 +10,7 @@
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
 //   With $TANIST_OWN_READS_HANG a pread waits. With $TANIST_STATS_ARE_SLOW a statx takes 50 ms.
 //   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
-//   With $TANIST_SYNCS_FAIL that fdatasync fails.
+//   With $TANIST_SYNCS_FAIL that fdatasync fails. With $TANIST_SYNCS_ARE_SLOW it takes 300 ms.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
@@ -109,6 +109,7 @@ Function* real(Function*, const char* name) {
 extern "C" int fdatasync(int fd) {
     if (is_ordered("TANIST_SYNCS_STOP", path_of(fd))) ::raise(SIGSTOP);
     while (is_ordered("TANIST_SYNCS_HANG", path_of(fd))) ::usleep(1000);
+    if (is_ordered("TANIST_SYNCS_ARE_SLOW", path_of(fd))) ::usleep(300000);
     if (is_ordered("TANIST_SYNCS_FAIL", path_of(fd))) return fail();
     const bool is_log = path_of(fd).find("-tanist/log/") != std::string::npos;
     const char* hangs = std::getenv("TANIST_LOG_SYNCS_HANG");

@@ -91,6 +91,31 @@ TEST_CASE_FIXTURE(Three, "node: a primary that sends and hears no answer is repl
     CHECK_FALSE(is_open(old));
 }
 
+TEST_CASE("node: a primary that reaches a minority keeps none of its voters from electing") {
+    ClusterFixture cluster;
+    cluster.make(config_of(5, 0, 1));
+    cluster.run(1s);
+    const int old = cluster.primary();
+    for (const int far : {2, 3, 4}) cluster.cut_links.insert(std::minmax(old, (old + far) % 5));
+    cluster.run(cluster.config.timing.lease + cluster.config.timing.promise + 1s);
+    REQUIRE(cluster.primary() >= 0);
+    CHECK(cluster.primary() != old);
+    CHECK_FALSE(cluster.node(old).leader().active());
+}
+
+TEST_CASE_FIXTURE(VoterFixture, "voter: its patience doubles with each vote until a renewal") {
+    const auto patience_after_vote = [&](uint64_t epoch) {
+        pass(config.timing.promise);
+        ask(epoch, 1);
+        return (voter->campaign_after() - now) / config.timing.round;
+    };
+    CHECK(patience_after_vote(1) == 10);
+    CHECK(patience_after_vote(2) == 20);
+    adopt(2, 1);
+    renew(2, 1);
+    CHECK(patience_after_vote(3) == 10);
+}
+
 TEST_CASE("node: a primary gets its lease back from a witness, which never speaks first") {
     ClusterFixture cluster;
     cluster.make(config_of(2, 1, 0));
