@@ -135,27 +135,33 @@ void Leader::renew() {
     }
 }
 
-// A voter's answers may be lost while the renewals arrive, as if this node's port is closed. Its
-// promise would then prevent every election. A PromiseAsk gets an answer, too, and binds nobody.
+// A promise to a leader that cannot get a lease would only prevent elections, as if this node's
+// port is closed, or if it reaches a minority. A PromiseAsk gets an answer, too, and binds nobody.
 bool Leader::may_renew(const NodeKey& voter) const {
-    if (now_ < lease_until_ || is_authority(voter)) return true;
+    if (now_ < std::max(lease_until_, renews_since_ + timing_.lease) || is_authority(voter))
+        return true;
     const auto peer = peers_.find(voter);
-    return now_ < std::max(renews_since_, peer == peers_.end() ? Instant{0} : peer->second.spoke) +
-                      timing_.lease;
+    if (peer != peers_.end() && peer->second.has_later_epoch) return true;
+    const std::vector<NodeKey> silent = unanswering();
+    return std::ranges::count(silent, voter) == 0 && 2 * silent.size() < config_.members.size();
 }
 
-std::vector<NodeKey> Leader::unheard() const {
+std::vector<NodeKey> Leader::unanswering() const {
     std::vector<NodeKey> voters = config_.voters();
     std::erase_if(voters, [&](const NodeKey& voter) {
-        return !active() || barrier_ == Lsn(0) || voter == self() || may_renew(voter);
+        const auto peer = peers_.find(voter);
+        return voter == self() || (peer != peers_.end() && now_ < peer->second.answers_until);
     });
     return voters;
 }
 
-void Leader::on_message_from(const NodeKey& voter) {
-    if (!active()) return;
-    if (!may_renew(voter)) next_renew_ = now_;
-    peers_[voter].spoke = now_;
+// The refusal of the next renewal tells this node of a later epoch, with its token.
+void Leader::on_promise_answer(const NodeKey& from, const PromiseAnswer& answer) {
+    if (!active() || answer.lost) return;
+    const bool had_renewals = may_renew(from);
+    peers_[from].answers_until = now_ + timing_.lease;
+    peers_[from].has_later_epoch = answer.promised > epoch();
+    if (!had_renewals && may_renew(from)) next_renew_ = now_;
 }
 
 void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {
@@ -171,6 +177,7 @@ void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {
     const Instant counts_from = mutant(Mutation::response_time) ? now_ : ack.sent;
     peer.renewed = std::max(peer.renewed, counts_from);
     peer.heard = now_;
+    peer.answers_until = now_ + timing_.lease;
     recompute_lease();
     set_gate();
 }

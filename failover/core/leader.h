@@ -12,7 +12,7 @@
 // Lease: each voter counts with the sending time of the newest renewal that it answered. The lease
 // ends timing.lease after the majority-th newest of these times. Commits need acknowledgements,
 // and that a lease has begun: then a majority has this config. The gate needs a lease that lasts.
-// Without a lease, only the voters that were heard within timing.lease get renewals.
+// Without a lease, only voters that answer get renewals, and only if they are a majority.
 //
 // Commit rule (C1): the watermark moves to LSN i when record i belongs to this epoch, this node has
 // synced it, and k sync members acknowledged it as durable, in this epoch.
@@ -47,7 +47,7 @@ class Leader : NodePart {
     void begin(const Token& token);
     void resume(Epoch epoch);  // see NodeStart::leads
     void on_barrier_appended(Position at);
-    void on_message_from(const NodeKey& voter);  // of any kind
+    void on_promise_answer(const NodeKey& from, const PromiseAnswer& answer);
     void on_renew_ack(const NodeKey& from, const RenewAck& ack);
     void on_acknowledged(const Acknowledgement& ack);
     void on_policy_stored(const NodeKey& from, const PolicyStored& stored);
@@ -92,7 +92,9 @@ class Leader : NodePart {
     std::vector<NodeKey> reachable() const;
     std::vector<NodeKey> renewing(Instant at) const;  // the voters that support the lease
     std::vector<NodeKey> suspects() const;            // the voters that keep sending EndAsk
-    std::vector<NodeKey> unheard() const;             // the voters that get no renewals
+    std::vector<NodeKey> unanswering() const;  // the other voters that did not answer for a lease
+    // The voters that a change of the policy has needed for more than a lease.
+    std::vector<NodeKey> not_storing() const;
     Instant deadline() const;
     void check_invariants() const;
 
@@ -103,7 +105,8 @@ class Leader : NodePart {
         Lsn durable, applied;  // as acknowledged in this epoch
         bool has_acked = false;
         Instant heard{0};
-        Instant spoke{0};  // its last message as a voter
+        Instant answers_until{0};  // a lease after its last answer to a renewal or a PromiseAsk
+        bool has_later_epoch = false;
         Instant suspect_until{0};
     };
     enum class Change { none, storing_weaker, proving, storing };
@@ -154,6 +157,7 @@ class Leader : NodePart {
     std::vector<NodeKey> storing_at_;  // voters that have stored next_
     Lsn proof_;  // proving: LSN of the record that proves it; zero: not yet appended
     Instant resend_{0};
+    Instant storing_since_{0};
     // The list of voters: see NodeView.
     uint64_t attempt_ = 0;
     bool may_have_rival_ = false;

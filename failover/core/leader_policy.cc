@@ -26,7 +26,7 @@ void Leader::begin_storing(Policy next, Change change) {
     next_ = next;
     change_ = change;
     storing_at_.clear();
-    resend_ = now_;
+    resend_ = storing_since_ = now_;
     if (mutant(Mutation::solo_degrade) && change == Change::storing_weaker) policy_ = next_;
     send_policy();
 }
@@ -53,6 +53,14 @@ void Leader::on_policy_stored(const NodeKey& from, const PolicyStored& stored) {
     act(action::Report{"policy: " + std::to_string(policy_.k) + " acknowledgements" +
                        (policy_.paused ? ", failover paused" : "")});
     recompute_committed();
+}
+
+std::vector<NodeKey> Leader::not_storing() const {
+    const bool waits = change_ == Change::storing_weaker || change_ == Change::storing;
+    if (!active() || !waits || now_ < storing_since_ + timing_.lease) return {};
+    std::vector<NodeKey> voters = config_.voters();
+    std::erase_if(voters, [&](const NodeKey& one) { return std::ranges::count(storing_at_, one); });
+    return voters;
 }
 
 bool Leader::may_strengthen() const {

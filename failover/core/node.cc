@@ -143,9 +143,8 @@ void Node::handle(const Event& event) {
     const OneOf handlers{
         [](const event::Tick&) {},
         [&](const event::Received& e) {
-            if (e.from == self() || !config_.votes(e.from) || is_authority(e.from)) return;
-            leader_.on_message_from(e.from);
-            receive(e.from, e.message);
+            if (e.from != self() && config_.votes(e.from) && !is_authority(e.from))
+                receive(e.from, e.message);
         },
         [&](const event::Persisted& e) { voter_.on_persisted(e.serial); },
         [&](const event::PersistFailed& e) { halt(e.reason); },
@@ -236,7 +235,10 @@ void Node::receive(const NodeKey& from, const Message& message) {
         [&](const PolicyStored& m) { leader_.on_policy_stored(from, m); },
         [&](const Release& m) { on_release(from, m.cert); },
         [&](const PromiseAsk& m) { voter_.on_promise_ask(from, m); },
-        [&](const PromiseAnswer& m) { voter_.on_promise_answer(from, m); },
+        [&](const PromiseAnswer& m) {
+            voter_.on_promise_answer(from, m);
+            leader_.on_promise_answer(from, m);
+        },
         [&](const EndAsk& m) { leader_.on_end_ask(from, m); },
         [&](const EndAnswer& m) { voter_.on_end_answer(from, m); }};
     const auto take_plausible = [&](const auto& m) {
@@ -310,7 +312,8 @@ NodeView Node::view() const {
     view.announced = leader_.announced();
     view.may_have_rival = leader_.may_have_rival();
     view.suspect_voters = leader_.suspects();
-    view.unheard_voters = leader_.unheard();
+    if (leader_.active()) view.unanswering_voters = leader_.unanswering();
+    view.voters_not_storing = leader_.not_storing();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;
     if (!leader_.active()) view.refusals = candidate_.refusals();

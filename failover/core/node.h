@@ -109,8 +109,9 @@ struct NodeView {
     Instant progress{0};          // see NodeContext
     uint64_t announced = 0;       // the AnnounceList::attempt that may make a list; zero: none
     bool may_have_rival = false;  // a list was announced after this leader's, and before its term
-    std::vector<NodeKey> suspect_voters;  // as far as this leader knows
-    std::vector<NodeKey> unheard_voters;  // see Leader::unheard()
+    std::vector<NodeKey> suspect_voters;      // as far as this leader knows
+    std::vector<NodeKey> unanswering_voters;  // see Leader::unanswering()
+    std::vector<NodeKey> voters_not_storing;  // see Leader::not_storing()
     bool suspect = false;
     bool lost_hard_state = false;
     std::map<NodeKey, RefuseReason> refusals;

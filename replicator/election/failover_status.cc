@@ -185,17 +185,28 @@ std::string why_withheld(const FailoverFacts& facts) {
 std::string why_unheard(const FailoverFacts& facts) {
     constexpr Nanos kListArrivesWithin = 3s;
     const Member* self = facts.list.find(facts.self);
-    for (const NodeKey& voter : facts.view.unheard_voters) {
+    const Instant now = boot_now();
+    if (!facts.leaderless || now < facts.view.lease_until || self == nullptr) return "";
+    for (const NodeKey& voter : facts.view.unanswering_voters) {
         const Instant heard = facts.link.heard_at(voter);
-        // After an ordinary cut, the last list is older than the end of the lease.
-        if (heard < facts.view.lease_until || boot_now() - heard > kListArrivesWithin ||
-            heard.ns == 0 || self == nullptr)
-            continue;
-        return "this primary has no lease: " + facts.list.name_of(voter) +
-               " runs, but cannot connect to it at " + self->endpoint +
-               "; open that port, or stop this tanistd and run `tanist status` on a replica";
+        if (heard.ns == 0 || now - heard > kListArrivesWithin) continue;
+        return facts.list.name_of(voter) +
+               " runs, but its answers do not arrive: check its status, and that it can connect "
+               "to " +
+               self->endpoint;
     }
     return "";
+}
+
+// A renewal needs no disk, so a voter whose disk hangs still supports the lease.
+std::string why_unstored(const FailoverFacts& facts) {
+    if (facts.view.voters_not_storing.empty() || boot_now() >= facts.view.lease_until) return "";
+    std::string names;
+    for (const NodeKey& voter : facts.view.voters_not_storing)
+        names += (names.empty() ? "" : ", ") + facts.list.name_of(voter);
+    return "a change such as a degrade waits until a majority of the voters has stored it; check "
+           "the daemons and disks of " +
+           names;
 }
 
 // Returns why the loss of the primary would stop writes now, or "".
@@ -205,8 +216,9 @@ std::string problem_of(const FailoverFacts& facts) {
         return "the disk of this node is full, fails or hangs, so the node cannot lead and may be "
                "unable to vote; make room or repair the disk";
     }
-    if (std::string unheard = why_unheard(facts); !unheard.empty()) return unheard;
     std::string why = authority_problem(facts);
+    if (why.empty()) why = why_unheard(facts);
+    if (why.empty()) why = why_unstored(facts);
     if (facts.leaderless)
         return "no primary is known to take writes; `tanist status` on this machine names the way "
                "on" +

@@ -284,7 +284,7 @@ def a_primary_whose_port_is_closed_is_replaced(lab):
 def a_paused_primary_names_its_closed_port(lab):
     cluster_on_networks(lab, 'abc', *AUTOMATIC, ack='durable:1'), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3)
     takes_writes(lab, 'a'), lab.must('pause', 'a'), close_port_of_primary(lab)
-    eventually(lambda: 'cannot connect to it at tcp://10.0.0.97:7400' in lab.problems('a'))
+    eventually(lambda: 'can connect to tcp://10.0.0.97:7400' in lab.problems('a'))
     close_port_of_primary(lab, 'delete'), takes_writes(lab, 'a')
 
 

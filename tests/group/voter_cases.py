@@ -250,3 +250,12 @@ def voters_with_slow_disks_elect_within_a_few_epochs(lab):
         a, b, c = elect(lab, 'abc', 'durable:1')
     (before := lab.must('status', a)['epoch']), os.symlink('/ballot', 'slow'), lab.kill(a)
     assert lab.must('status', lab.leader())['epoch'] <= before + 6
+
+
+@case
+def a_degrade_names_the_witness_whose_disk_hangs(lab):
+    with lab.failing_disk(SYNCS_HANG='hangs'):
+        a, b = elect(lab, 'abw', 'durable:1', on_timeout='degrade').replace('w', '')
+    eventually(lambda: not commit_in(lab, a, '5s') and not lab.problems(a)), os.symlink('/w/*/ballot', 'hangs'), lab.kill(b)
+    eventually(lambda: commit_in(lab, a, '1s') and lab.problems(a).endswith((f'disks of {b}, w', f'disks of w, {b}')))
+    os.remove('hangs'), eventually(lambda: not commit_in(lab, a, '5s'))

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "failover/core/node.h"
 #include "failover/core/values/epoch_parts.h"
@@ -186,7 +187,8 @@ struct ClusterFixture {
     std::vector<Gate> gates;
     std::vector<std::string> reports;
     std::map<int, bool> cut;
-    std::map<int, bool> deaf;  // to the messages of voters
+    std::set<std::pair<int, int>> cut_links;  // the lower number first; for messages of voters
+    std::map<int, bool> deaf;                 // to the messages of voters
     Instant now{1'000'000'000'000};
     uint64_t appended = 0;
     std::optional<AuthorityRecord> authority_record;
@@ -244,6 +246,7 @@ struct ClusterFixture {
     }
     void send_to(int from, int to, const Message& message) {
         if (cut[from] || cut[to] || deaf[to] || static_cast<size_t>(to) >= nodes.size()) return;
+        if (cut_links.contains(std::minmax(from, to))) return;
         step(to, event::Received{key_of(from), message});
     }
     // A record of `epoch` in the node's own log, synced at once; a barrier if it is the first.
