@@ -144,7 +144,12 @@ Result<Joined> join(const Layout& layout, const std::string& who, const NodeAddr
 // command is safe: a joined node accepts the list of a member that may admit.
 Status add_by_address(const Layout& layout, const OperatorCommand& command) {
     const NodeAddress address = TANIST_TRY(parse_node_address(command.node));
-    const auto add = [&](MemberList& list, const NodeKey& self) {
+    const auto add = [&](MemberList& list, const NodeKey& self) -> Status {
+        // A node with keys takes no vote of a node without, so the primary would lose its lease.
+        if (!list.has_keys() && list.voters.size() > 1)
+            return refused(
+                "the voters of this cluster have no keys, and could not vote with a member that "
+                "has one; see docs/security.md, \"From one machine to several\"");
         if (!list.has_keys()) list.node_of(self)->rights = kPrimaryRights;
         list.node_of(self)->plain = false;
         return add_member(list,

@@ -290,3 +290,35 @@ def a_removed_node_takes_the_new_key_of_its_primary_for_no_thief(lab):
 def the_former_address_of_a_member_repeats_no_removal(lab):
     keyed_cluster(lab), lab.stop('c'), lab.must('members', 'remove', 'a', 'c'), lab.must('members', 'move', 'a', 'b', lab.endpoint('d'))
     assert 'no member is named' in str(lab.tanist('members', 'remove', 'a', lab.endpoint('b')))
+
+
+def await_voters(lab, nodes):
+    eventually(lambda: all(len((lab.must('status', node)['failover'] or {}).get('voters', ())) == 3 for node in nodes))
+
+
+def plain_cluster(lab, nodes, *options):
+    use_invitations(lab), create('a/x.db', 1)
+    add_with_key, lab.add = lab.add, lambda *words: Groups.add(lab, *words)
+    lab.cluster(nodes, *options), (lab.__dict__.update(add=add_with_key))
+
+
+@case
+def voters_without_keys_refuse_a_member_with_one(lab):
+    plain_cluster(lab, 'abw', *AUTOMATIC), await_voters(lab, 'a')
+    lab.start('d', '--curve', 'true')
+    assert 'have no keys' in str(lab.tanist('members', 'add', 'a', invitation_of(lab, 'd'))) and lab.leader() == 'a'
+
+
+@case
+def voters_without_keys_get_keys_as_the_docs_say(lab):
+    plain_cluster(lab, 'abc', *AUTOMATIC), await_voters(lab, 'a')
+    eventually(lambda: 'error' not in lab.tanist('pause', 'a')), [lab.stop(node) for node in 'abc']
+    [lab.must('members', 'forget-voters', node) for node in 'abc']
+    lab.options = (); lab.start('b'), lab.start('c'), lab.start('a', '--curve', 'true')
+    for node in 'bc':
+        assert ('has no key' in str(lab.tanist('doctor', 'a'))) == (node == 'c')
+        lab.must('members', 'remove', 'a', node), lab.stop(node), shutil.rmtree(node + OWN)
+        lab.start(node, '--curve', 'true', '--replace'), lab.add('a', node)
+    [(lab.stop(node), lab.start(node, '--curve', 'true', *AUTOMATIC)) for node in 'bca']
+    await_voters(lab, 'abc')
+    lab.streams(lab.leader(), 2), lab.kill(lab.leader()), insert(lab.connect(lab.leader() + '/x.db'), 2)

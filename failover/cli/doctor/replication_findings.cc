@@ -311,8 +311,15 @@ bool is_of_other_cluster(const Json& status, const PolledStatus& said) {
 
 // After a failover, no node may be left that knows this primary's settings.
 void find_successor(const Json& status, const PolledStatus& said, Findings& findings) {
+    const auto has_key = [](const Json& member) { return !text(member, "key").empty(); };
     for (const Json& member : at(status, "members")) {
-        if (text(member, "endpoint") != said.endpoint || !flag(member, "may_lead")) continue;
+        if (text(member, "endpoint") != said.endpoint) continue;
+        if (text(member, "key").empty() && std::ranges::any_of(at(status, "members"), has_key))
+            findings.warns("successor",
+                           text(member, "name") +
+                               " has no key, and other members have; so a promotion needs --force",
+                           "see docs/security.md, \"From one machine to several\"");
+        if (!flag(member, "may_lead")) continue;
         const std::string lacks = what_successor_lacks(status, text(member, "name"), said);
         if (!lacks.empty()) findings.warns("successor", lacks, "");
     }
