@@ -130,15 +130,17 @@ void Leader::renew() {
     // L6: a node that cannot write its log must not keep its lease.
     if (disk_stalls()) return release_for_disk("the log's disk makes no progress");
     const Renew renewal{epoch(), now_, log_.end.position, shared_watermark(), policy_};
+    const PromiseAsk question{static_cast<uint64_t>(now_.ns)};
     for (const NodeKey& voter : config_.voters()) {
-        if (voter != self()) send(voter, may_renew(voter) ? Message(renewal) : PromiseAsk{});
+        if (voter != self()) send(voter, may_renew(voter) ? Message(renewal) : question);
     }
 }
 
 // A promise to a leader that cannot get a lease would only prevent elections, as if this node's
 // port is closed, or if it reaches a minority. A PromiseAsk gets an answer, too, and binds nobody.
 bool Leader::may_renew(const NodeKey& voter) const {
-    if (now_ < std::max(lease_until_, renews_since_ + timing_.lease) || is_authority(voter))
+    if (now_ < std::max(lease_until_ + -timing_.guard, renews_since_ + timing_.lease) ||
+        is_authority(voter))
         return true;
     const auto peer = peers_.find(voter);
     if (peer != peers_.end() && peer->second.has_later_epoch) return true;
@@ -155,11 +157,17 @@ std::vector<NodeKey> Leader::unanswering() const {
     return voters;
 }
 
+// An answer that comes too late to open the gate does not count.
+void Leader::count_answer(Peer& peer, Instant sent) const {
+    peer.answers_until = std::max(peer.answers_until, sent + (timing_.lease - timing_.guard));
+}
+
 // The refusal of the next renewal tells this node of a later epoch, with its token.
 void Leader::on_promise_answer(const NodeKey& from, const PromiseAnswer& answer) {
-    if (!active() || answer.lost) return;
+    const Instant sent{static_cast<int64_t>(answer.nonce)};
+    if (!active() || answer.lost || sent > now_) return;
     const bool had_renewals = may_renew(from);
-    peers_[from].answers_until = now_ + timing_.lease;
+    count_answer(peers_[from], sent);
     peers_[from].has_later_epoch = answer.promised > epoch();
     if (!had_renewals && may_renew(from)) next_renew_ = now_;
 }
@@ -177,7 +185,7 @@ void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {
     const Instant counts_from = mutant(Mutation::response_time) ? now_ : ack.sent;
     peer.renewed = std::max(peer.renewed, counts_from);
     peer.heard = now_;
-    peer.answers_until = now_ + timing_.lease;
+    count_answer(peer, ack.sent);
     recompute_lease();
     set_gate();
 }

@@ -105,13 +105,14 @@ class Leader : NodePart {
         Lsn durable, applied;  // as acknowledged in this epoch
         bool has_acked = false;
         Instant heard{0};
-        Instant answers_until{0};  // a lease after its last answer to a renewal or a PromiseAsk
+        Instant answers_until{0};  // by its last answer to a renewal or a PromiseAsk
         bool has_later_epoch = false;
         Instant suspect_until{0};
     };
     enum class Change { none, storing_weaker, proving, storing };
 
     void renew();
+    void count_answer(Peer& peer, Instant sent) const;
     bool may_renew(const NodeKey& voter) const;
     void recompute_lease();
     void recompute_committed();

@@ -100,7 +100,7 @@ struct Release {
     bool operator==(const Release&) const = default;
 };
 // A voter that lost its hard state -> all others: what have you promised? A leader without a lease
-// asks, too, and only wants any answer.
+// asks, too, with the time of sending as the nonce.
 struct PromiseAsk {
     uint64_t nonce = 0;
     bool operator==(const PromiseAsk&) const = default;

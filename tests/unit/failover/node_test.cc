@@ -91,6 +91,18 @@ TEST_CASE_FIXTURE(Three, "node: a primary that sends and hears no answer is repl
     CHECK_FALSE(is_open(old));
 }
 
+TEST_CASE_FIXTURE(Three, "node: answers that come too late for a lease get no renewals") {
+    deaf[old] = true;
+    run(config.timing.lease);
+    const Epoch epoch = node(old).leader().epoch();
+    const auto answer_after = [&](Nanos trip) {
+        const PromiseAnswer answer{static_cast<uint64_t>((now + -trip).ns), epoch, {}, false};
+        return node(old).step(event::Received{key_of(other(old)), answer}, now);
+    };
+    CHECK(find_message<Renew>(answer_after(config.timing.lease - config.timing.guard)) == nullptr);
+    CHECK(find_message<Renew>(answer_after(config.timing.heartbeat)) != nullptr);
+}
+
 TEST_CASE("node: a primary that reaches a minority keeps none of its voters from electing") {
     ClusterFixture cluster;
     cluster.make(config_of(5, 0, 1));
