@@ -104,7 +104,7 @@ void Candidate::on_tick() {
             if (now_ >= next_) begin_round();
             return;
         case CandidatePhase::promising:
-            if (now_ >= give_up_) rest();
+            if (now_ >= own_vote_due()) rest();
             return;
         case CandidatePhase::voting:
             if (now_ >= give_up_ || voter_.promised() != ask_.terms.epoch) {
@@ -179,11 +179,15 @@ void Candidate::begin_vote() {
     if (ask_.terms.kind == VoteKind::handover) token_.release = ask_.release;
     refusals_.clear();
     phase_ = CandidatePhase::promising;
+    vote_began_ = now_;
     give_up_ = now_ + next_window() + timing_.heartbeat;
     // An authority's grant takes up to three requests, and these may take a lease.
     if (config_.authority()) give_up_ = give_up_ + timing_.lease;
     send(self(), ask_);
 }
+
+// A new attempt would need the same disk again.
+Instant Candidate::own_vote_due() const { return std::max(give_up_, vote_began_ + timing_.lease); }
 
 bool Candidate::would_win_with(const Grant& grant) const {
     Token token{ask_.terms, ask_.pre ? std::vector<Grant>() : token_.grants, {}, {}};
@@ -229,6 +233,8 @@ void Candidate::on_grant(const NodeKey& from, const VoteGrant& grant) {
     if (phase_ == CandidatePhase::promising && from == self()) {
         phase_ = CandidatePhase::voting;
         next_ = now_ + timing_.round;
+        // The voters' disks are probably as slow as this one, and may have a write under way.
+        give_up_ = give_up_ + 3 * (now_ - vote_began_);
         token_.grants = {grant.grant};
         if (!has_quorum(token_, config_)) send_to_others(ask_);
     } else if (phase_ == CandidatePhase::voting && from != self()) {
@@ -330,7 +336,7 @@ Instant Candidate::deadline() const {
             return now_ >= voter_.campaign_after() ? now_ + timing_.heartbeat
                                                    : voter_.campaign_after();
         case CandidatePhase::promising:
-            return give_up_;
+            return own_vote_due();
         case CandidatePhase::voting:
             return std::min(next_, give_up_);
         default:

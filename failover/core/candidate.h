@@ -55,6 +55,7 @@ class Candidate : NodePart {
     Nanos order_patience() const { return timing_.promise + timing_.lease + wait_as_copy(); }
 
   private:
+    Instant own_vote_due() const;
     Epoch newest_epoch() const;
     std::optional<Epoch> wanted_epoch() const;
     VoteKind wanted_kind() const { return ask_.order ? ask_.order->kind : automatic_kind(); }
@@ -83,6 +84,7 @@ class Candidate : NodePart {
     };
     std::map<NodeKey, SeenEnd> ends_;
     Instant next_{0};         // time of the phase's next step
+    Instant vote_began_{0};   // when this node asked itself for the present vote
     Instant give_up_{0};      // when the present attempt has failed
     Instant order_until_{0};  // an order is tried until then
     int failures_ = 0;        // votes lost in a row; pre-votes do not count
