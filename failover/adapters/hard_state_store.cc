@@ -1,6 +1,20 @@
 #include "failover/adapters/hard_state_store.h"
 
 namespace tanist::failover {
+namespace {
+
+// A full disk has no room for a second file, and the voter would stop in the middle of an election.
+// If a power cut tears the token, another node sends it again.
+Status write_token(const std::string& path, ByteView bytes) {
+    const Status replaced = replace_file(path, bytes);
+    if (replaced || replaced.error().code != Errc::no_space) return replaced;
+    Result<File> file = File::open(path, File::Mode::write);
+    const bool is_written =
+        file && file->write_at(0, bytes) && file->truncate(bytes.size()) && file->sync_data();
+    return is_written ? ok_status() : replaced;
+}
+
+}  // namespace
 
 Result<HardStateStore> HardStateStore::open(const std::string& directory, const NodeKey& self,
                                             bool member_before, Epoch log_epoch) {
@@ -31,8 +45,7 @@ Status HardStateStore::write(const HardState& hard_state, const std::optional<To
     TANIST_TRY(file_.write_at(found_.next_slot * kHardStateSlotBytes, encode_slot(hard_state)));
     TANIST_TRY(file_.sync_data());
     found_.next_slot = 1 - found_.next_slot;
-    if (token) TANIST_TRY(replace_file(directory_ + "/token", token_file(*token)));
-    return ok_status();
+    return token ? write_token(directory_ + "/token", token_file(*token)) : ok_status();
 }
 
 }  // namespace tanist::failover

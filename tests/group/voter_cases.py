@@ -259,3 +259,11 @@ def a_degrade_names_the_witness_whose_disk_hangs(lab):
     eventually(lambda: not commit_in(lab, a, '5s') and not lab.problems(a)), os.symlink('/w/*/ballot', 'hangs'), lab.kill(b)
     eventually(lambda: commit_in(lab, a, '1s') and lab.problems(a).endswith((f'disks of {b}, w', f'disks of w, {b}')))
     os.remove('hangs'), eventually(lambda: not commit_in(lab, a, '5s'))
+
+
+@case
+def a_witness_with_a_full_disk_supports_the_next_primary(lab):
+    lab.small_disk('w'), (nodes := elect(lab, 'abw', 'durable:1', on_timeout='degrade').replace('w', ''))
+    eventually(lambda: not commit_in(lab, nodes[0], '5s') and not lab.problems(nodes[0]) and os.path.exists('w/.group-tanist/token'))
+    with full_disk('w'):
+        lab.kill(nodes[0]), eventually(lambda: (lab.must('status', nodes[1])['failover'] or {}).get('gate') == 'open')
