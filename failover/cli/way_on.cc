@@ -396,8 +396,12 @@ Json way_of_primary(const Asked& primary) {
     if (primary.said.role == "fenced" && !primary.said.superseded)
         return way("the primary is fenced", primary, "unfence", "");
     if (!primary.said.open || primary.said.unmet.empty()) return {};
-    return way("too few replicas follow for " + primary.said.unmet +
-                   "; start, add, release or wait for one, or at the risk of losing commits with "
+    const char* election = primary.said.addresses.size() < 3
+                               ? ";"
+                               : "; if several replicas run and only this node misses them, stop "
+                                 "its tanistd, so that they elect; otherwise";
+    return way("too few replicas follow for " + primary.said.unmet + election +
+                   " start, add, release or wait for one, or at the risk of losing commits with "
                    "this node",
                primary, "degrade", "");
 }

@@ -94,7 +94,9 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
         return removed + " was removed, and keeps its vote until you add a replica";
     if (!missing.empty()) {
         return "it needs " + missing +
-               "; start it, let this node reach it, or add it anew if it lost its directory";
+               "; unless it is catching up: start it, let both nodes reach each other, or add it "
+               "anew if it "
+               "lost its directory";
     }
     if (!electable && !facts.held.empty())
         return "every replica that may lead is held; run `tanist hold --release` on one";
@@ -217,6 +219,12 @@ std::string problem_of(const FailoverFacts& facts) {
                "unable to vote; make room or repair the disk";
     }
     std::string why = authority_problem(facts);
+    if (facts.leaderless && facts.view.authority &&
+        facts.view.role == failover::NodeRole::primary) {
+        why += (why.empty() ? "" : "; ") + std::string(
+                                               "if a replica runs and reaches the authority, stop "
+                                               "this tanistd, so that the replica is elected");
+    }
     if (why.empty()) why = why_unheard(facts);
     if (why.empty()) why = why_unstored(facts);
     if (facts.leaderless)

@@ -1,5 +1,7 @@
 #include "replicator/node/handover.h"
 
+#include <algorithm>
+
 #include "replicator/members/removal.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/rules_in_force.h"
@@ -321,9 +323,11 @@ void Handover::give_up() {
     }
     const bool forces = elections_.manual() && pending_->asked.force && view.refusals.empty();
     if (forces && !std::exchange(pending_->unheard, true) && begin_promotion(*pending_)) return;
-    std::string why = role_.shipper()
-                          ? "it was elected, and no replica confirmed its first record in time"
-                          : "the voters did not agree in time";
+    std::string why =
+        role_.shipper() ? "it was elected, and no replica confirmed its first record in time"
+        : view.role == failover::NodeRole::primary && pending_->asked.kind == Kind::promote
+            ? "it was elected, and takes no writes yet"
+            : "the voters did not agree in time";
     for (const auto& [node, reason] : view.refusals) {
         why += "; " + elections_.host()->list().name_of(node) + ": " + failover::to_string(reason);
     }
@@ -337,8 +341,13 @@ void Handover::give_up() {
                             why + "; the command may still take effect; see: tanist status " +
                                 site_.layout.argument()});
     }
+    const auto hears_primary = [](auto& one) {
+        return one.second == failover::RefuseReason::lease;
+    };
     if (view.role == failover::NodeRole::stopped) {
         why += "; this node cannot store its vote, and its daemon's log says why";
+    } else if (std::ranges::any_of(view.refusals, hears_primary)) {
+        why += "; no force helps while a voter hears the primary, so stop that primary first";
     } else if (pending_->asked.kind == Kind::promote && !pending_->asked.force) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
     }
