@@ -187,8 +187,7 @@ struct ClusterFixture {
     std::vector<Gate> gates;
     std::vector<std::string> reports;
     std::map<int, bool> cut;
-    std::set<std::pair<int, int>> cut_links;  // the lower number first; for messages of voters
-    std::map<int, bool> deaf;                 // to the messages of voters
+    std::set<std::pair<int, int>> drops;  // the messages from the first node to the second
     Instant now{1'000'000'000'000};
     uint64_t appended = 0;
     std::optional<AuthorityRecord> authority_record;
@@ -244,9 +243,12 @@ struct ClusterFixture {
         if (!authority_is_full) authority_record = write;
         return {!authority_is_full, {}};
     }
+    bool is_linked(int a, int b) const {
+        return !drops.contains({a, b}) && !drops.contains({b, a});
+    }
     void send_to(int from, int to, const Message& message) {
-        if (cut[from] || cut[to] || deaf[to] || static_cast<size_t>(to) >= nodes.size()) return;
-        if (cut_links.contains(std::minmax(from, to))) return;
+        if (cut[from] || cut[to] || static_cast<size_t>(to) >= nodes.size()) return;
+        if (drops.contains({from, to})) return;
         step(to, event::Received{key_of(from), message});
     }
     // A record of `epoch` in the node's own log, synced at once; a barrier if it is the first.
@@ -259,7 +261,7 @@ struct ClusterFixture {
     }
     // The replica has the leader's log, synced, and says so.
     void follow(int replica, int leader) {
-        if (cut[replica] || cut[leader]) return;
+        if (cut[replica] || cut[leader] || !is_linked(replica, leader)) return;
         LogState& log = logs[static_cast<size_t>(replica)];
         log.end = logs[static_cast<size_t>(leader)].end;
         log.durable = log.end.position.lsn;

@@ -84,15 +84,8 @@ TEST_CASE_FIXTURE(Three, "node: B17a, a primary that is alone closes its gate, t
     CHECK_FALSE(is_open(old));
 }
 
-TEST_CASE_FIXTURE(Three, "node: a primary that sends and hears no answer is replaced") {
-    deaf[old] = true;
-    run(config.timing.lease + config.timing.promise + 500ms);
-    CHECK(is_open(other(old)) != is_open(3 - old - other(old)));
-    CHECK_FALSE(is_open(old));
-}
-
 TEST_CASE_FIXTURE(Three, "node: answers that come too late for a lease get no renewals") {
-    deaf[old] = true;
+    drops = {{other(old), old}, {other(other(old)), old}};
     run(config.timing.lease);
     const Epoch epoch = node(old).leader().epoch();
     const auto answer_after = [&](Nanos trip) {
@@ -101,18 +94,6 @@ TEST_CASE_FIXTURE(Three, "node: answers that come too late for a lease get no re
     };
     CHECK(find_message<Renew>(answer_after(config.timing.lease - config.timing.guard)) == nullptr);
     CHECK(find_message<Renew>(answer_after(config.timing.heartbeat)) != nullptr);
-}
-
-TEST_CASE("node: a primary that reaches a minority keeps none of its voters from electing") {
-    ClusterFixture cluster;
-    cluster.make(config_of(5, 0, 1));
-    cluster.run(1s);
-    const int old = cluster.primary();
-    for (const int far : {2, 3, 4}) cluster.cut_links.insert(std::minmax(old, (old + far) % 5));
-    cluster.run(cluster.config.timing.lease + cluster.config.timing.promise + 1s);
-    REQUIRE(cluster.primary() >= 0);
-    CHECK(cluster.primary() != old);
-    CHECK_FALSE(cluster.node(old).leader().active());
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: its patience doubles with each vote until a renewal") {

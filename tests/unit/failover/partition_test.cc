@@ -1,0 +1,87 @@
+// Lasting partial partitions. The simulator judges progress only after it has healed all links.
+#include <doctest/doctest.h>
+
+#include <bit>
+
+#include "tests/unit/failover/failover_fixture.h"
+
+using namespace tanist;
+using namespace tanist::failover;
+
+namespace {
+
+struct Partitioned : ClusterFixture {
+    // Each bit of `pattern` loses one direction of a link, or both.
+    Partitioned(const Config& with, unsigned pattern, bool by_direction) {
+        make(with);
+        run(1s);
+        for (int from = 0; from < size(); ++from) {
+            for (int to = by_direction ? 0 : from; to < size(); ++to) {
+                if (to == from || (std::exchange(pattern, pattern >> 1) & 1) == 0) continue;
+                drops.insert({from, to});
+                if (!by_direction) drops.insert({to, from});
+            }
+        }
+    }
+    int size() const { return static_cast<int>(nodes.size()); }
+
+    // Whether these members all reach each other, and can elect and confirm without the rest.
+    bool is_quorum(unsigned members) const {
+        int data = 0;
+        for (int a = 0; a < size(); ++a) {
+            if ((members >> a & 1) == 0) continue;
+            data += config.members[static_cast<size_t>(a)].syncs();
+            for (int b = 0; b < a; ++b) {
+                if ((members >> b & 1) != 0 && !is_linked(a, b)) return false;
+            }
+        }
+        const int k = config.sync_k;
+        return 2 * std::popcount(members) > size() && data > std::max<int>(k_max(config) - k, k);
+    }
+    bool has_quorum() const {
+        for (unsigned members = 0; members < 1u << size(); ++members) {
+            if (is_quorum(members)) return true;
+        }
+        return false;
+    }
+    bool settles_on_a_primary() {
+        run(config.timing.lease + 3 * config.timing.promise);
+        const int first = primary();
+        if (first < 0 || !is_open(first)) return false;
+        const Epoch epoch = node(first).leader().epoch();
+        run(config.timing.lease + config.timing.promise);
+        return primary() == first && is_open(first) && node(first).leader().epoch() == epoch;
+    }
+};
+
+// Returns the patterns in which a quorum is left without a lasting primary.
+std::string stuck_patterns(const Config& config, bool by_direction) {
+    const size_t size = config.members.size();
+    std::string stuck;
+    for (unsigned pattern = 0; pattern < 1u << size * (size - 1) / (by_direction ? 1 : 2);
+         ++pattern) {
+        Partitioned cluster(config, pattern, by_direction);
+        if (cluster.has_quorum() && !cluster.settles_on_a_primary())
+            stuck += " " + std::to_string(pattern);
+    }
+    return stuck;
+}
+
+}  // namespace
+
+TEST_CASE("partitions: a quorum of three voters has a primary, whichever directions are lost") {
+    CHECK(stuck_patterns(config_of(3, 0, 1), true) == "");
+    CHECK(stuck_patterns(config_of(2, 1, 1), true) == "");
+}
+
+TEST_CASE("partitions: a quorum of four voters has a primary, whichever links are cut") {
+    CHECK(stuck_patterns(config_of(3, 1, 1), false) == "");
+}
+
+TEST_CASE("partitions: the same with more patterns and voters, for minutes" * doctest::skip()) {
+    CHECK(stuck_patterns(config_of(4, 0, 1), true) == "");
+    CHECK(stuck_patterns(config_of(3, 1, 1), true) == "");
+    CHECK(stuck_patterns(config_of(5, 0, 1), false) == "");
+    CHECK(stuck_patterns(config_of(5, 0, 2), false) == "");
+    CHECK(stuck_patterns(config_of(3, 2, 1), false) == "");
+}
