@@ -406,7 +406,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
             ", and is fenced; to let it write: tanist unfence " + site_.layout.argument();
     if (!unready.empty() && !asked.force)
         plan.impossible = "this node cannot take over: " + unready;
-    if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
+    if (role_.replica() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }
     if (role_.replica() && site_.control->held.load() != 0) {

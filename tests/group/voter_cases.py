@@ -267,3 +267,11 @@ def a_witness_with_a_full_disk_supports_the_next_primary(lab):
     eventually(lambda: not commit_in(lab, nodes[0], '5s') and not lab.problems(nodes[0]) and os.path.exists('w/.group-tanist/token'))
     with full_disk('w'):
         lab.kill(nodes[0]), eventually(lambda: (lab.must('status', nodes[1])['failover'] or {}).get('gate') == 'open')
+
+
+@case
+def a_voter_that_needs_a_sync_is_not_forced(lab):
+    create('a/x.db', 1), lab.cluster('abw', *AUTOMATIC, ack='durable:1'), eventually(lambda: voters(lab, 'b') == 3), lab.streams(lab.leader())
+    lab.kill('b', 'a'), os.remove('b/.group'), lab.start('b')
+    assert 'needs a sync from a primary' in str(lab.tanist('promote', 'b', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes'))
+    lab.start('a'), eventually(lambda: not commit_in(lab, 'a', '5s'))
