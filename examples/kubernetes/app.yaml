@@ -70,6 +70,7 @@ spec:
         runAsUser: 1000
         runAsGroup: 1000
         fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch  # a chmod at each start would look like a restore
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:

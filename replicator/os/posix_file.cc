@@ -163,15 +163,17 @@ Status File::check_trusted() const {
     const FileStat found = TANIST_TRY(stat());
     if (!S_ISREG(found.mode) && !S_ISDIR(found.mode))
         return refused(path_ + " is no regular file; remove it");
+    const std::string all = path_.ends_with("-tanist") ? "-R " : "";  // never a shared directory
     if (!is_trusted_user(found.owner)) {
         const std::string user = std::to_string(acting_user());
         return refused(path_ + " belongs to user " + std::to_string(found.owner) +
                        ", and this program runs as user " + user +
-                       "; run it as the owner, or, if that user runs nothing here: chown " + user +
-                       " " + shell_word(path_));
+                       "; run it as the owner, or, if that user runs nothing here: chown " + all +
+                       user + " " + shell_word(path_));
     }
     if ((found.mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
-    return refused(path_ + " can be written by others; run: chmod go-w " + shell_word(path_));
+    return refused(path_ + " can be written by others; run: chmod " + all + "go-w " +
+                   shell_word(path_));
 }
 
 void OwnedFd::close() {
