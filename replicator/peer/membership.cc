@@ -121,6 +121,22 @@ Status check_is_primary(const Layout& layout) {
                    "; its members are kept by the primary, run it there");
 }
 
+// With automatic failover, a new member is of no use unless it can vote.
+Status check_voters_take(const MemberList& list, bool has_key) {
+    if (list.voters.empty()) return ok_status();
+    const failover::Config voters = TANIST_TRY(config_of(list));
+    const size_t authorities = voters.authority() != nullptr;
+    // A node with keys takes no vote of a node without, so the primary would lose its lease.
+    if (has_key && !list.has_keys() && voters.members.size() > 1 + authorities)
+        return refused(
+            "the voters of this cluster have no keys, and could not vote with a member that has "
+            "one; see docs/security.md, \"From one machine to several\"");
+    if (list.others(list.author).size() + 1 + authorities < failover::kMembersMax)
+        return ok_status();
+    return refused("with automatic failover a cluster has at most " +
+                   std::to_string(failover::kMembersMax) + " members; first remove one");
+}
+
 constexpr Nanos kJoinPatience = std::chrono::seconds(8);
 
 // Hands `list` to a node that printed an invitation. There is no second attempt: the node may have
@@ -145,11 +161,7 @@ Result<Joined> join(const Layout& layout, const std::string& who, const NodeAddr
 Status add_by_address(const Layout& layout, const OperatorCommand& command) {
     const NodeAddress address = TANIST_TRY(parse_node_address(command.node));
     const auto add = [&](MemberList& list, const NodeKey& self) -> Status {
-        // A node with keys takes no vote of a node without, so the primary would lose its lease.
-        if (!list.has_keys() && list.voters.size() > 1)
-            return refused(
-                "the voters of this cluster have no keys, and could not vote with a member that "
-                "has one; see docs/security.md, \"From one machine to several\"");
+        TANIST_TRY(check_voters_take(list, true));
         if (!list.has_keys()) list.node_of(self)->rights = kPrimaryRights;
         list.node_of(self)->plain = false;
         return add_member(list,
@@ -212,6 +224,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
                 "nofailover = true on " +
                 command.node);
         }
+        TANIST_TRY(check_voters_take(list, false));
         return add_member(list, {.name = command.name,
                                  .endpoint = command.node,
                                  .plain = true,

@@ -275,3 +275,10 @@ def a_voter_that_needs_a_sync_is_not_forced(lab):
     lab.kill('b', 'a'), os.remove('b/.group'), lab.start('b')
     assert 'needs a sync from a primary' in str(lab.tanist('promote', 'b', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes'))
     lab.start('a'), eventually(lambda: not commit_in(lab, 'a', '5s'))
+
+
+@case
+def voters_take_no_member_beyond_their_limit(lab):
+    a, *_ = elect(lab, 'abc', 'durable:1')
+    said = [lab.tanist('members', 'add', a, lab.endpoint(f'w{index}'), '--witness') for index in range(30)]
+    assert 'error' not in said[-2] and 'at most 32 members' in str(said[-1])
