@@ -37,13 +37,24 @@ std::optional<AckRule> unprotected_rule(const failover::Config& config, uint32_t
     return std::nullopt;
 }
 
+// Those that follow, and apply late on purpose.
+uint32_t late_replicas(const Control& control) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < std::min<size_t>(control->peers, limits::kMembersMax); ++i) {
+        count += (control->late_peers >> i & 1) != 0 &&
+                 control.peer(i, kNoWait).state == PeerState::streaming;
+    }
+    return count;
+}
+
 // The most replicas that a rule of this primary needs.
 uint32_t replicas_in_use(const Control& control, Instant now) {
     uint32_t most = control->max_lag != 0;  // that needs one replica
     for (const AckRule& rule : rules_in_force(control, now)) {
         // A rule that needs more than all replicas fails without a failover, too.
         const uint32_t needed = replicas_needed(rule, control->peers);
-        if (needed <= control->peers) most = std::max(most, needed);
+        const uint32_t useless = rule.level == AckLevel::applied ? late_replicas(control) : 0;
+        if (needed <= control->peers) most = std::max(most, needed + useless);
     }
     return most;
 }

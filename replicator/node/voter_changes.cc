@@ -177,7 +177,8 @@ void Elections::found_voters_when_due() {
     if (!wanted && manual()) publish_outcome("", ok_status());
     // A stop may hand over, and then the node that got the setting comes back as a replica.
     const bool is_in_vain = site_.settings.failover.automatic && manual() &&
-                            role_.role() == Role::replica && list().version != 0;
+                            role_.role() == Role::replica && list().version != 0 &&
+                            list().voters.empty();
     site_.control.set_notice(
         Topic::no_voters,
         is_in_vain ? "failover is not automatic, because only a primary founds the voters; see its "

@@ -78,6 +78,12 @@ class EpochGuard {
         count();
         if (eager_ && wake_) wake_();
     }
+    // True if the acknowledgements of this member do not count, because it has no vote.
+    bool is_without_vote(const std::string& endpoint) const {
+        if (!votes()) return false;
+        std::lock_guard lock(mutex_);
+        return node_ != nullptr && !voters_.contains(endpoint);
+    }
 
   private:
     friend class FailoverHost;

@@ -155,6 +155,7 @@ class ShipLoop {
     void publish_risk(Instant now);
     size_t streaming_peers() const;
     void rearm_when_caught_up(Nanos round_trip);
+    bool may_confirm(const Peer& peer) const;
     void narrow_order(ReplicaCounts following, Instant now, Nanos round_trip);
     LogView log_view();
     Result<LogPoint> settled_point(Peer& peer);

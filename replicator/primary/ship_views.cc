@@ -30,6 +30,11 @@ uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
     return lag < 1s ? 0 : static_cast<uint32_t>(std::min<int64_t>(lag / 1ms, UINT32_MAX));
 }
 
+bool ShipLoop::may_confirm(const Peer& peer) const {
+    return options_.host == nullptr ||
+           !options_.host->epoch_guard().is_without_vote(peer.member.endpoint);
+}
+
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
     control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);
@@ -71,9 +76,10 @@ void ShipLoop::publish_views() {
         peer.shortest_trip = trip ? std::min(*trip, peer.shortest_trip) : Nanos::max();
         nearest = std::min(nearest, peer.shortest_trip);
         if (trip) farthest = std::max(farthest, peer.shortest_trip);
-        following.durable += peer.durable.step(trip, view.durable, history_, now) < timeout;
+        const std::optional<Nanos> acks_in = may_confirm(peer) ? trip : none;
+        following.durable += peer.durable.step(acks_in, view.durable, history_, now) < timeout;
         following.applied +=
-            peer.applied.step(peer.is_held ? none : trip, view.applied, history_, now) < timeout;
+            peer.applied.step(peer.is_held ? none : acks_in, view.applied, history_, now) < timeout;
         control_.set_peer(i, {.state = view.state,
                               .received = view.received,
                               .durable = view.durable,

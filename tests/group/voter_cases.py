@@ -278,6 +278,22 @@ def a_voter_that_needs_a_sync_is_not_forced(lab):
 
 
 @case
+def the_status_says_that_a_member_without_a_vote_meets_no_rule(lab):
+    a, b, c = elect(lab, 'abc', 'durable:majority')
+    lab.must('pause', a), lab.stop(c), lab.start('d'), lab.add(a, 'd'), shows('d/x.db')
+    eventually(lambda: 'too few replicas follow for durable:majority' in str(lab.must('status', a)['way_on']))
+    assert 'is not automatic' not in str(lab.must('status', 'd'))
+
+
+@case
+def a_delayed_replica_does_not_count_for_applied_after_a_failover(lab):
+    a, *_ = elect(lab, 'abc', 'applied:2')
+    lab.start('d', '--apply-delay', '1h'), lab.add(a, 'd'), eventually(lambda: voters(lab, a) == 4 and not commit_in(lab, a, '5s'))
+    eventually(lambda: 'too few replicas would be left' in lab.problems(a))
+    lab.stop('d'), lab.start('d'), eventually(lambda: not lab.problems(a))
+
+
+@case
 def voters_take_no_member_beyond_their_limit(lab):
     a, *_ = elect(lab, 'abc', 'durable:1')
     said = [lab.tanist('members', 'add', a, lab.endpoint(f'w{index}'), '--witness') for index in range(30)]
