@@ -79,6 +79,10 @@ void Elections::enter_answers() {
 }
 
 Status Elections::check_answer(const Member& member) const {
+    if (member.plain && list_.binds(self_))
+        return refused(member.name +
+                       " has no key, so this node would take no vote of it; see docs/security.md, "
+                       "\"From one machine to several\"");
     const auto said = answers_.find(member.endpoint);
     if (said == answers_.end() || boot_now() - said->second.at > kFreshAnswer)
         return Error{Errc::unreachable, member.name + " does not answer"};

@@ -322,3 +322,18 @@ def voters_without_keys_get_keys_as_the_docs_say(lab):
     [(lab.stop(node), lab.start(node, '--curve', 'true', *AUTOMATIC)) for node in 'bca']
     await_voters(lab, 'abc')
     lab.streams(lab.leader(), 2), lab.kill(lab.leader()), insert(lab.connect(lab.leader() + '/x.db'), 2)
+
+
+@case
+def no_voters_are_founded_while_some_members_lack_keys(lab):
+    plain_cluster(lab, 'abc'), lab.start('d', '--curve', 'true'), lab.add('a', 'd'), lab.must('pause', 'a'), lab.stop('a')
+    lab.start('a', '--curve', 'true', *AUTOMATIC), lab.tanist('resume', 'a')
+    eventually(lambda: 'b has no key' in str(lab.must('status', 'a')))
+    insert(lab.waiting('a/x.db'), 2)
+
+
+@case
+def a_member_without_a_key_gets_no_vote_beside_members_with_keys(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC, ack='durable:1'), await_voters(lab, 'abc'), (leader := lab.leader())
+    lab.options = AUTOMATIC; lab.start('d'), Groups.add(lab, leader, 'd')
+    eventually(lambda: 'd has no key' in str(lab.must('status', leader))), lab.kill(leader), lab.leader()
