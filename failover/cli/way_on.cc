@@ -396,9 +396,9 @@ Json way_of_primary(const Asked& primary) {
     if (primary.said.role == "fenced" && !primary.said.superseded)
         return way("the primary is fenced", primary, "unfence", "");
     if (!primary.said.open || primary.said.unmet.empty()) return {};
-    const char* election = primary.said.addresses.size() < 3
+    const char* election = !primary.said.is_replaceable
                                ? ";"
-                               : "; if several replicas run and only this node misses them, stop "
+                               : "; if the replicas run and only this node misses them, stop "
                                  "its tanistd, so that they elect; otherwise";
     return way("too few replicas follow for " + primary.said.unmet + election +
                    " start, add, release or wait for one, or at the risk of losing commits with "

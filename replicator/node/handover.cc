@@ -347,7 +347,7 @@ void Handover::give_up() {
     if (view.role == failover::NodeRole::stopped) {
         why += "; this node cannot store its vote, and its daemon's log says why";
     } else if (std::ranges::any_of(view.refusals, hears_primary)) {
-        why += "; no force helps while a voter hears the primary, so stop that primary first";
+        why += "; no force helps against a promise: stop the primary if it runs, and try again";
     } else if (pending_->asked.kind == Kind::promote && !pending_->asked.force) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
     }

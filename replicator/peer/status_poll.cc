@@ -146,6 +146,10 @@ void read_failover(const Json& failover, PolledStatus& into) {
     if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
     for (const Json& voter : at(failover, "voters"))
         into.addresses[text(voter, "key")] = text(voter, "endpoint");
+    const size_t data = std::ranges::count_if(
+        at(failover, "voters"), [](const Json& voter) { return !flag(voter, "witness"); });
+    into.is_replaceable =
+        data > std::max<size_t>(into.data_needed, 2) && !flag(at(failover, "policy"), "paused");
     into.promise_seconds = real(failover, "promise_seconds").value_or(0);
     into.leaderless = flag(failover, "leaderless");
     into.blocks_election = flag(failover, "blocks_election");

@@ -71,12 +71,13 @@ struct PolledStatus {
     bool forgot_voters = false;       // see Layout::forgot_voters()
     // Set only if the node votes.
     bool votes = false;
-    Epoch elected;               // epoch of the newest token that the node knows
-    std::string holder;          // key of that token's holder, hex
-    Nanos withholds{0};          // how long the node will grant no vote (Voter::withholds_until)
-    double promise_seconds = 0;  // left of its promise to a leader
-    bool leads = false;          // the node holds an epoch
-    size_t data_needed = 0;      // data members for a promotion that loses nothing
+    Epoch elected;                // epoch of the newest token that the node knows
+    std::string holder;           // key of that token's holder, hex
+    Nanos withholds{0};           // how long the node will grant no vote (Voter::withholds_until)
+    double promise_seconds = 0;   // left of its promise to a leader
+    bool leads = false;           // the node holds an epoch
+    size_t data_needed = 0;       // data members for a promotion that loses nothing
+    bool is_replaceable = false;  // if all other voters run, they can elect and confirm
     std::pair<Epoch, uint64_t> voters;             // epoch and version of its list of voters
     std::map<std::string, std::string> addresses;  // of those voters, by key in hex
     Position watermark;                            // see failover::NodeView

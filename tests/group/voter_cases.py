@@ -282,7 +282,14 @@ def the_status_says_that_a_member_without_a_vote_meets_no_rule(lab):
     a, b, c = elect(lab, 'abc', 'durable:majority')
     lab.must('pause', a), lab.stop(c), lab.start('d'), lab.add(a, 'd'), shows('d/x.db')
     eventually(lambda: 'too few replicas follow for durable:majority' in str(lab.must('status', a)['way_on']))
-    assert 'is not automatic' not in str(lab.must('status', 'd'))
+    assert 'is not automatic' not in str(lab.must('status', 'd')) and 'stop its' not in str(lab.must('status', a)['way_on'])
+
+
+@case
+def a_primary_that_misses_all_replicas_names_its_own_stop(lab):
+    a, *others = elect(lab, 'abcvw', 'durable:1')
+    lab.kill(*(node for node in others if node in 'abc'))
+    eventually(lambda: 'stop its tanistd' in str(lab.must('status', a)['way_on']))
 
 
 @case
