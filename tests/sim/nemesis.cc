@@ -105,9 +105,13 @@ void World::isolate_minority() {
     // An authority that has just served a cut-off node gives the primary no vote for a promise.
     const auto reached = std::ranges::count_if(
         nodes_, [&](const auto& node) { return node.get() == leader || reaches(*leader, *node); });
-    if (2 * static_cast<size_t>(reached) <= swarm_.config.members.size() &&
-        authority_.has_served_other_than(leader->number()))
-        kept_majority_ = false;
+    if (2 * static_cast<size_t>(reached) <= swarm_.config.members.size()) {
+        const auto excuse = [this, number = leader->number()] {
+            if (authority_.has_served_other_than(number)) kept_majority_ = false;
+        };
+        excuse();
+        at(now_ + swarm_.config.timing.lease.count() / 4, excuse);  // a write may be under way
+    }
     note(-1, "minority", 0, 0);
 }
 
