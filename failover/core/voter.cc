@@ -191,10 +191,12 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
     const Vote vote{ask.terms.epoch, to, ask.terms.nonce};
     if (vote != hard_state_.voted) {
         promise_epoch(ask.terms.epoch);
+        // On slow disks each new election would end the last. But a candidate that tries again may
+        // be unable to win, and must not keep the others from trying.
+        const Nanos doubled = to == hard_state_.voted.candidate ? Nanos(0) : 2 * grant_patience_;
+        grant_patience_ =
+            std::min(std::max(doubled, kGrantPatienceRounds * timing_.round), timing_.promise);
         hard_state_.voted = vote;
-        // Slow disks may need longer than the patience. Each new election would then end the last.
-        grant_patience_ = std::min(
-            std::max(2 * grant_patience_, kGrantPatienceRounds * timing_.round), timing_.promise);
         // A candidate's own vote counts only in its token, which is durable before it is used. If a
         // manual candidate dies before, its vote must not depose a leader that nobody elects again.
         const bool with_token = config_.manual() && to == self();

@@ -165,7 +165,7 @@ class Voter : NodePart {
     Instant withhold_until_{0};
     NodeKey patience_for_;  // until patience_until_ no other node gets a pre-vote
     Instant patience_until_{0};
-    Nanos grant_patience_{0};                    // doubles with each vote until a leader is heard
+    Nanos grant_patience_{0};  // doubles with each change of candidate, until a leader is heard
     std::optional<CandidateRank> encouraged_;    // rank of the candidate that got the pre-vote
     std::map<NodeKey, uint64_t> encouraged_at_;  // nonce of each candidate's last candidacy
     std::optional<ReleaseCert> release_;

@@ -96,17 +96,19 @@ TEST_CASE_FIXTURE(Three, "node: answers that come too late for a lease get no re
     CHECK(find_message<Renew>(answer_after(config.timing.heartbeat)) != nullptr);
 }
 
-TEST_CASE_FIXTURE(VoterFixture, "voter: its patience doubles with each vote until a renewal") {
-    const auto patience_after_vote = [&](uint64_t epoch) {
+TEST_CASE_FIXTURE(VoterFixture, "voter: its patience doubles with each change of candidate") {
+    const auto patience_after_vote = [&](uint64_t epoch, int candidate) {
         pass(config.timing.promise);
-        ask(epoch, 1);
+        ask(epoch, candidate);
         return (voter->campaign_after() - now) / config.timing.round;
     };
-    CHECK(patience_after_vote(1) == 10);
-    CHECK(patience_after_vote(2) == 20);
-    adopt(2, 1);
-    renew(2, 1);
-    CHECK(patience_after_vote(3) == 10);
+    CHECK(patience_after_vote(1, 1) == 10);
+    CHECK(patience_after_vote(2, 2) == 20);
+    CHECK(patience_after_vote(3, 2) == 10);
+    CHECK(patience_after_vote(4, 1) == 20);
+    adopt(4, 1);
+    renew(4, 1);
+    CHECK(patience_after_vote(5, 2) == 10);
 }
 
 TEST_CASE("node: a primary gets its lease back from a witness, which never speaks first") {
