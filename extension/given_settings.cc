@@ -53,7 +53,7 @@ Status refuse_ignored_settings(const UriSource& uri) {
 
 }  // namespace
 
-// Keys and values follow the name, and an empty key ends them. SQLite 3.31.0 has a gap there.
+// Keys and values follow the name, and an empty key ends them. Old versions lack sqlite3_uri_key().
 UriSource::UriSource(const char* name) {
     if (name == nullptr) return;
     const bool tells_keys = sqlite3_libversion_number() >= 3031000;

@@ -136,8 +136,8 @@ void Leader::renew() {
     }
 }
 
-// A promise to a leader that cannot get a lease would only prevent elections, as if this node's
-// port is closed, or if it reaches a minority. A PromiseAsk gets an answer, too, and binds nobody.
+// A leader with a closed port, or with only a minority, cannot get a lease. Its renewals would only
+// prevent elections. A PromiseAsk gets an answer, too, and binds nobody.
 bool Leader::may_renew(const NodeKey& voter) const {
     if (now_ < std::max(lease_until_ + -timing_.guard, renews_since_ + timing_.lease) ||
         is_authority(voter))

@@ -37,7 +37,7 @@ std::optional<AckRule> unprotected_rule(const failover::Config& config, uint32_t
     return std::nullopt;
 }
 
-// Those that follow, and apply late on purpose.
+// Counts the replicas that follow, and apply late on purpose.
 uint32_t late_replicas(const Control& control) {
     uint32_t count = 0;
     for (size_t i = 0; i < std::min<size_t>(control->peers, limits::kMembersMax); ++i) {

@@ -204,7 +204,7 @@ class Log {
     // -- archiving; any one thread.
     // The oldest closed segment that ends after LSN `after`. The next segment must have a record at
     // or below `durable`; otherwise a power failure could make this segment the last one again.
-    // retain() may drop it at any time. Whoever has opened or linked its file keeps the bytes.
+    // retain() may drop it at any time. An open or linked file keeps its bytes.
     std::optional<ClosedSegment> next_closed(Lsn after, Lsn durable);
 
     std::unique_ptr<LogReader> reader();  // any thread; must not outlive the Log

@@ -370,7 +370,7 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
     // A list that is in place spreads, even if it is not durable here.
     if (!changed && changed.error().code != Errc::unknown_outcome) {
-        // The last removal is still the one before.
+        // The note must still name the previous removal.
         if (removes && untold) static_cast<void>(replace_file(layout.untold(), *untold));
         return changed.error();
     }

@@ -317,7 +317,7 @@ void find_successor(const Json& status, const PolledStatus& said, Findings& find
         if (text(member, "key").empty() && std::ranges::any_of(at(status, "members"), has_key))
             findings.warns("successor",
                            text(member, "name") +
-                               " has no key, and other members have; so a promotion needs --force",
+                               " has no key beside members with keys, so no promotion is safe",
                            "see docs/security.md, \"From one machine to several\"");
         if (!flag(member, "may_lead")) continue;
         const std::string lacks = what_successor_lacks(status, text(member, "name"), said);
