@@ -123,7 +123,8 @@ class Leader : NodePart {
     void begin_storing(Policy next, Change change);
     void send_policy();
     bool has_stored_announcement() const;
-    bool may_strengthen() const;
+    uint8_t reachable_k() const;
+    bool hears_majority_since(Instant at) const;
     void maintain_change();
     void maintain_strength();
     void maintain_switchover();

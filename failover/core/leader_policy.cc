@@ -70,11 +70,19 @@ bool Leader::may_strengthen() const {
     return std::ranges::count_if(reachable(), caught_up) >= config_.sync_k;
 }
 
+// A voter that stores a weaker policy elects no successor without this node's vote. So a leader
+// that can send and cannot hear must not ask for one.
+// An authority renews too seldom for the second test.
+bool Leader::hears_majority_since(Instant at) const {
+    return now_ < lease_until_ && (config_.authority() || lease_until_ > at + timing_.lease);
+}
+
 void Leader::maintain_change() {
     // True if records that this node has synced wait for replicas for too long.
     const bool blocked =
-        committed_.lsn < log_.durable && now_ >= blocked_since_ + timing_.degrade_after;
-    if (blocked && barrier_ != Lsn(0) && change_ != Change::storing_weaker && policy_.k > 0 &&
+        committed_.lsn < log_.durable && now_ >= blocked_since_ + context_.degrade_after;
+    if (blocked && hears_majority_since(blocked_since_) && barrier_ != Lsn(0) &&
+        change_ != Change::storing_weaker && policy_.k > 0 &&
         config_.on_unavailable == OnUnavailable::degrade) {
         // Nothing stronger is stored: use the stored policy again
         if (change_ == Change::proving) {
