@@ -6,6 +6,7 @@ namespace tanist::failover {
 namespace {
 
 constexpr Nanos kTroubleReadEvery = std::chrono::seconds(2);
+constexpr uint64_t kFirstWritesMax = 3;
 
 bool is_older(const AuthorityRecord& a, const AuthorityRecord& b) {
     return std::pair(a.promised, a.policy.id) < std::pair(b.promised, b.policy.id);
@@ -102,7 +103,7 @@ bool AuthorityVoter::needs_vote() {
             leader_.renewing(now_ + (timing_.lease - 2 * timing_.heartbeat));
         std::erase(recent, key_);
         recent.push_back(self());
-        return !is_majority(config_, recent);
+        return !is_majority(config_, recent) && leader_.may_get_lease_with(key_);
     }
     const std::optional<Promise>& promise = voter_.promise();
     const bool follows = promise && promise->leader != self() && now_ < promise->until;
@@ -120,11 +121,12 @@ bool AuthorityVoter::needs_vote() {
     return now_ < needed_until_;
 }
 
-// Rule 5. A leader has priority over candidates.
+// Rule 5. A leader has priority over candidates, until its series have broken too often.
 bool AuthorityVoter::may_write() const {
     if (!current_ || (leads() && newest_.promised > leader_.epoch())) return false;
     if (has_lease(now_)) return true;
-    return is_fresh() && !is_lost() && (leads() || !serves_another());
+    if (!is_fresh() || is_lost() || now_ < rests_until_) return false;
+    return !serves_another() || (leads() && first_writes_ < kFirstWritesMax);
 }
 
 bool AuthorityVoter::is_outdated() const {
@@ -157,6 +159,7 @@ void AuthorityVoter::on_tick() {
     if (store_ && (!leads() || store_->epoch != leader_.epoch())) store_.reset();
     due_ = Instant{INT64_MAX};
     const bool needed = needs_vote();
+    if (has_lease(now_) || !needed) first_writes_ = 0;
     if (needed && renew_ && newest_.promised > renew_->epoch) {
         refuse(std::exchange(renew_, {})->epoch, 0, false, RefuseReason::stale);
     }
@@ -230,6 +233,7 @@ void AuthorityVoter::on_answer(const AuthorityAnswer& answer) {
 void AuthorityVoter::on_read(const std::optional<AuthorityRecord>& read) {
     const bool own = read && read->writer == writer_;
     if (read && !own && read != record_) foreign_at_ = now_;
+    if (own && read != record_ && !is_series_alive()) count_first_write();
     if (series_ && (!own || read->serial < series_->last_serial)) series_.reset();
     record_ = read;
     if (!is_lost()) newest_ = *read;
@@ -247,12 +251,19 @@ Nanos AuthorityVoter::series_wait() const {
     return timing_.promise + (leads() ? Nanos(0) : candidate_.wait_as_copy());
 }
 
+// If answers are slow or lost, each series breaks, and its writes only keep the others from the
+// record. The rest is long enough for another node to begin its series.
+void AuthorityVoter::count_first_write() {
+    if (++first_writes_ % kFirstWritesMax == 0) rests_until_ = now_ + 2 * timing_.lease;
+}
+
 // Rules 3 and 4.
 void AuthorityVoter::on_written(Request request) {
-    if (series_ && (now_ < series_->last_sent + timing_.lease || mutant(Mutation::series_gap))) {
+    if (is_series_alive() || (series_ && mutant(Mutation::series_gap))) {
         replies_ = std::exchange(series_->unconfirmed, {});
         if (!is_lost()) newest_ = *record_;
     } else {
+        count_first_write();
         series_ = Series{};
         series_->counts_from = mutant(Mutation::series_no_wait) ? now_ : now_ + series_wait();
     }

@@ -59,6 +59,7 @@ class AuthorityVoter : NodePart {
     bool leads() const { return leader_.active() && leader_.phase() != LeaderPhase::releasing; }
     bool has_lease(Instant at) const { return leads() && at < leader_.lease_until(); }
     bool has_vote(Instant at) const { return series_ && at >= series_->counts_from; }
+    bool is_series_alive() const { return series_ && now_ < series_->last_sent + timing_.lease; }
     bool is_fresh() const { return now_ < seen_at_ + timing_.lease; }
     bool is_lost() const;
     bool serves_another() const;
@@ -73,6 +74,7 @@ class AuthorityVoter : NodePart {
     Request next_write(bool needed);
     void on_read(const std::optional<AuthorityRecord>& read);
     Nanos series_wait() const;
+    void count_first_write();
     void on_written(Request request);
 
     const Voter& voter_;
@@ -96,6 +98,8 @@ class AuthorityVoter : NodePart {
     Instant foreign_at_ = kLongAgo;  // when a new write of another node was last seen
     AuthorityRecord newest_;         // of all that were read or confirmed
     std::optional<Series> series_;
+    uint64_t first_writes_ = 0;  // that continued no series, while this node lacked the vote
+    Instant rests_until_ = kLongAgo;
     // Requests.
     std::optional<Request> request_;
     Instant sent_ = kLongAgo;

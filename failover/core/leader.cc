@@ -144,8 +144,14 @@ bool Leader::may_renew(const NodeKey& voter) const {
         return true;
     const auto peer = peers_.find(voter);
     if (peer != peers_.end() && peer->second.has_later_epoch) return true;
-    const std::vector<NodeKey> silent = unanswering();
-    return std::ranges::count(silent, voter) == 0 && 2 * silent.size() < config_.members.size();
+    return std::ranges::count(unanswering(), voter) == 0 && may_get_lease_with(voter);
+}
+
+bool Leader::may_get_lease_with(const NodeKey& voter) const {
+    if (barrier_ == Lsn(0) || now_ < renews_since_ + timing_.lease) return true;
+    std::vector<NodeKey> silent = unanswering();
+    std::erase(silent, voter);
+    return 2 * silent.size() < config_.members.size();
 }
 
 std::vector<NodeKey> Leader::unanswering() const {

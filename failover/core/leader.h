@@ -93,6 +93,9 @@ class Leader : NodePart {
     std::vector<NodeKey> renewing(Instant at) const;  // the voters that support the lease
     std::vector<NodeKey> suspects() const;            // the voters that keep sending EndAsk
     std::vector<NodeKey> unanswering() const;  // the other voters that did not answer for a lease
+    // Whether the voters that answer are a majority, if `voter` is among them. True for a new
+    // leader.
+    bool may_get_lease_with(const NodeKey& voter) const;
     // The voters that a change of the policy has needed for more than a lease.
     std::vector<NodeKey> not_storing() const;
     Instant deadline() const;

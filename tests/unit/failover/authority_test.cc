@@ -5,12 +5,6 @@
 namespace tanist::failover {
 namespace {
 
-Config config_with_authority(int data) {
-    Config config = config_of(data, 0, 1);
-    config.members.push_back({.node = authority_key("here"), .witness = true});
-    return config;
-}
-
 void add_authoritys_grant(Token& token, int signed_by) {
     Grant grant{authority_key("here"), false, {}, {}};
     grant.signature = SimSigner(signed_by).sign(signed_bytes(token.terms, grant));

@@ -32,6 +32,17 @@ inline Config config_of(int data, int witnesses, uint8_t k) {
     return config;
 }
 
+inline Config config_with_authority(int data) {
+    Config config = config_of(data, 0, 1);
+    config.members.push_back({.node = authority_key("here"), .witness = true});
+    return config;
+}
+
+inline Config degrading(Config config) {
+    config.on_unavailable = OnUnavailable::degrade;
+    return config;
+}
+
 inline LogPoint point(uint64_t epoch, uint64_t lsn) {
     LogPoint point{{Epoch(epoch), Lsn(lsn)}, {}};
     point.chain.bytes[0] = static_cast<uint8_t>(epoch);
@@ -192,6 +203,7 @@ struct ClusterFixture {
     uint64_t appended = 0;
     std::optional<AuthorityRecord> authority_record;
     bool authority_is_full = false;
+    int loses_write_answers = -1;  // the node whose writes reach the authority, unanswered
 
     void make(const Config& with) {
         config = with;
@@ -234,14 +246,14 @@ struct ClusterFixture {
             } else if (auto* report = std::get_if<action::Report>(&action)) {
                 reports.push_back(report->what);
             } else if (auto* ask = std::get_if<action::AskAuthority>(&action)) {
-                step(node, ask_authority(ask->write));
+                step(node, ask_authority(node, ask->write));
             }
         }
     }
-    AuthorityAnswer ask_authority(const std::optional<AuthorityRecord>& write) {
+    AuthorityAnswer ask_authority(int node, const std::optional<AuthorityRecord>& write) {
         if (!write) return {true, authority_record};
         if (!authority_is_full) authority_record = write;
-        return {!authority_is_full, {}};
+        return {!authority_is_full && node != loses_write_answers, {}};
     }
     bool is_linked(int a, int b) const {
         return !drops.contains({a, b}) && !drops.contains({b, a});

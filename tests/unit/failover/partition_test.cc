@@ -1,4 +1,4 @@
-// Lasting partial partitions. The simulator judges progress only after it has healed all links.
+// Lasting faults. The simulator draws some of them; here every partial partition is tried.
 #include <doctest/doctest.h>
 
 #include <bit>
@@ -72,6 +72,37 @@ std::string stuck_patterns(const Config& config, bool by_direction) {
 TEST_CASE("partitions: a quorum of three voters has a primary, whichever directions are lost") {
     CHECK(stuck_patterns(config_of(3, 0, 1), true) == "");
     CHECK(stuck_patterns(config_of(2, 1, 1), true) == "");
+}
+
+TEST_CASE("partitions: a primary that hears nobody stores no degrade, so the replica is elected") {
+    Partitioned cluster(degrading(config_of(2, 1, 1)), 0, true);
+    const int old = cluster.primary();
+    cluster.drops = {{1 - old, old}, {2, old}};
+    cluster.append(old, cluster.node(old).leader().epoch().value);
+    cluster.run(15s);
+    CHECK(cluster.is_open(1 - old));
+}
+
+TEST_CASE("partitions: a primary that gets no answers to its writes leaves the authority alone") {
+    Partitioned cluster(degrading(config_with_authority(2)), 0, true);
+    cluster.run(30s);
+    const int old = cluster.primary();
+    cluster.drops = {{old, 1 - old}, {1 - old, old}};
+    cluster.loses_write_answers = old;
+    cluster.run(15s);
+    CHECK(cluster.is_open(1 - old));
+}
+
+TEST_CASE("partitions: a primary that has no majority with the authority leaves it alone") {
+    Config config = config_with_authority(4);
+    config.sync_k = 2;
+    Partitioned cluster(degrading(config), 0, true);
+    cluster.run(30s);
+    const int old = cluster.primary();
+    cluster.cut[(old + 1) % 4] = true;
+    for (int other = 0; other < 4; ++other) cluster.drops.insert({other, old});
+    cluster.run(20s);
+    CHECK(cluster.primary() != old);
 }
 
 TEST_CASE("partitions: a quorum of four voters has a primary, whichever links are cut") {
