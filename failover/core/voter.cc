@@ -155,10 +155,12 @@ void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask) {
     if (verdict.refused) {
         refuse(from, {ask.terms.epoch, ask.terms.nonce, ask.pre}, verdict);
     } else if (ask.pre) {
-        // A pre-vote keeps nothing on disk and signs nothing.
+        // A pre-vote keeps nothing on disk and signs nothing. It waits for earlier writes, because
+        // a voter whose disk hangs would not give the vote.
         encourage(ask);
-        send(from, PreGrant{ask.terms.epoch, ask.terms.nonce, counts_as_data(), hard_state_.policy,
-                            hard_state_.promised});
+        reply(promised_serial_, from,
+              PreGrant{ask.terms.epoch, ask.terms.nonce, counts_as_data(), hard_state_.policy,
+                       hard_state_.promised});
     } else {
         grant(from, ask);
     }

@@ -54,8 +54,13 @@ uint64_t Voter::persist(std::optional<Token> token) {
     return hard_state_.serial;
 }
 
+// Requests are repeated. Only the newest reply of a kind waits, or a disk that hangs fills memory.
 void Voter::reply(uint64_t serial, const NodeKey& to, Message message) {
     if (durable(serial)) return send(to, std::move(message));
+    std::erase_if(held_, [&](const auto& one) {
+        const auto& [needs, held] = one;
+        return needs == serial && held.to == to && held.message.index() == message.index();
+    });
     held_.push_back({serial, {to, std::move(message)}});
 }
 

@@ -223,11 +223,12 @@ TEST_CASE("node: C1, nothing commits before a majority has the leader's config")
     Config newer = config_of(4, 0, 1);
     newer.id.version = 2;
     cluster.make(newer);
-    Actions unused;
+    Actions first;
     for (const int i : {1, 2}) {
         const NodeStart start{config_of(3, 0, 1), {}, {}, 0};
-        cluster.nodes[i] = std::make_unique<Node>(start, *cluster.signers[i], cluster.now, unused);
+        cluster.nodes[i] = std::make_unique<Node>(start, *cluster.signers[i], cluster.now, first);
         cluster.step(i, event::MayStand{false});
+        cluster.perform(i, first);
     }
     cluster.run(1s);
     REQUIRE(cluster.primary() == 0);
@@ -522,6 +523,7 @@ TEST_CASE("node: a voter does not wait for the leader of a token from before its
     old.start.promise = Promise{key_of(1), Epoch(2), old.now};
     old.config.id = {Epoch(4), 2};
     Node node({old.config, old.start, {}, 7}, old.signer, old.now, old.actions);
+    node.step(event::Persisted{node.voter().hard_state().serial}, old.now);
     const VoteAsk ask{terms_of(old.config, 5, 2, {}), true, {}, {}};
     CHECK(find_message<PreGrant>(node.step(event::Received{key_of(2), ask}, old.now)));
 }
