@@ -11,6 +11,8 @@ namespace {
 // In rounds. A vote and the barrier after it take longer than the step from pre-vote to vote.
 constexpr int kGrantPatienceRounds = 10;
 constexpr int kEncouragedRounds = 2;
+constexpr int kShortTermPromises = 4;
+constexpr int kShortTermsMax = 3;
 constexpr Nanos kKeepWatermarkWithin = std::chrono::seconds(1);
 constexpr Nanos kRemainingMax = std::chrono::hours(1);  // a manual leader's promise never ends
 
@@ -149,8 +151,8 @@ void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask) {
     if (!ask.pre) saw(ask.terms.epoch);
     if (ask.release) on_release(*ask.release);
     Verdict verdict = judge(from, ask);
-    if (ask.pre && !verdict.refused && !is_in_turn(ask)) {
-        verdict = {RefuseReason::lease, patience_until_ - now_};
+    if (ask.pre && !verdict.refused && now_ < turn_of(ask)) {
+        verdict = {RefuseReason::lease, turn_of(ask) - now_};
     }
     if (verdict.refused) {
         refuse(from, {ask.terms.epoch, ask.terms.nonce, ask.pre}, verdict);
@@ -174,9 +176,22 @@ CandidateRank Voter::rank_in(const VoteAsk& ask) const {
 // Not a safety rule. A candidate that just got a vote, or just became leader, gets time to be
 // heard. Otherwise candidates could overtake each other for ever. A candidate that only got a
 // pre-vote yields to a better one. So exactly one of two simultaneous candidates goes on.
-bool Voter::is_in_turn(const VoteAsk& ask) const {
-    if (now_ >= patience_until_ || ask.terms.candidate == patience_for_) return true;
-    return encouraged_ && rank_in(ask).goes_before(*encouraged_);
+Instant Voter::turn_of(const VoteAsk& ask) const {
+    const bool goes_first = ask.terms.candidate == patience_for_ ||
+                            (encouraged_ && rank_in(ask).goes_before(*encouraged_));
+    return std::max(goes_first ? Instant{0} : patience_until_, turn_after_crashes(ask.terms));
+}
+
+// A leader in a loop of crashes would win each time, because the promises to it bind the others.
+Instant Voter::turn_after_crashes(const GrantTerms& terms) const {
+    if (short_terms_ < kShortTermsMax || hard_state_.policy.paused || !is_same_leader(terms))
+        return Instant{0};
+    return heard_leader_ + timing_.promise + timing_.lease;
+}
+
+// A new list of voters needs a new term, which is no sign of a crash.
+bool Voter::is_same_leader(const GrantTerms& terms) const {
+    return token_ && token_->leader() == terms.candidate && token_->terms.config == terms.config;
 }
 
 // Once per candidacy: else a candidate that cannot win would keep the others from trying.
@@ -345,6 +360,9 @@ Status Voter::adopt(const Token& token) {
     const std::optional<Promise> earlier = promise_;
     if (higher) promise_epoch(token.epoch());
     if (token.has_authority()) promise_ = earlier;
+    const bool was_short =
+        now_ < std::exchange(adopted_at_, now_) + kShortTermPromises * timing_.promise;
+    short_terms_ = was_short && is_same_leader(token.terms) ? short_terms_ + 1 : 0;
     token_ = token;
     const uint64_t serial = persist(token);
     if (higher || config_.manual()) promised_serial_ = serial;

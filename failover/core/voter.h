@@ -141,7 +141,9 @@ class Voter : NodePart {
         end_turn_of(leader);
         grant_patience_ = Nanos(0);
     }
-    bool is_in_turn(const VoteAsk& ask) const;
+    Instant turn_of(const VoteAsk& ask) const;  // from then on the candidate gets a pre-vote
+    Instant turn_after_crashes(const GrantTerms& terms) const;
+    bool is_same_leader(const GrantTerms& terms) const;
     CandidateRank rank_in(const VoteAsk& ask) const;
     void encourage(const VoteAsk& ask);
     void keep_watermark(const Renew& renew);
@@ -159,6 +161,8 @@ class Voter : NodePart {
     uint64_t policy_serial_ = 0;
     std::vector<std::pair<uint64_t, action::Send>> held_;  // until that serial is durable
     std::optional<Token> token_;                           // the newest
+    Instant adopted_at_{INT64_MIN / 2};                    // of token_
+    int short_terms_ = 0;  // that the leader of token_ had in a row before it
     std::pair<Epoch, NodeKey> greeted_;
     Epoch highest_seen_;  // in any authenticated message
     std::optional<Promise> promise_;
