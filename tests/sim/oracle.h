@@ -13,6 +13,7 @@
 //   another node. It has no majority for one promise.
 // - V2 also ignores `writes_only` with lost messages, and an authority beside a clock that is
 //   beyond its bound.
+// - V5, a quorum commits, ignores the two limits in World::is_blocked_by_design().
 #pragma once
 
 #include <map>

@@ -18,8 +18,15 @@ void SimAuthority::ask(int node, const Record& expected, const Record& write,
                        const Answered& answered) {
     const int64_t now = world_.now();
     const int64_t give_up = now + world_.swarm().config.timing.lease.count();
-    const int64_t arrives = now + delay(), returns = arrives + delay();
-    if (now < cut_until_[node]) return world_.at(std::min(returns, give_up), [=] { answered({}); });
+    const Link link = links_[node];
+    const int64_t arrives = now + delay();
+    int64_t returns = arrives + delay();
+    if (link == Link::slow) returns = world_.chance().between((returns + give_up) / 2, give_up);
+    if ((link == Link::loses_write_answers && write) ||
+        (link == Link::loses_half && world_.chance().permille(500)))
+        returns = give_up + 1;
+    if (now < cut_until_[node] || link == Link::cut)
+        return world_.at(std::min(returns, give_up), [=] { answered({}); });
     if (returns > give_up) world_.at(give_up, [=] { answered({}); });
     world_.at(arrives, [=, this] {
         const AuthorityAnswer answer = serve(node, expected, write);
@@ -99,6 +106,13 @@ void SimAuthority::replace_by(Record record) {
     history_.push_back(std::move(record));
     lie_ = Lie::none;
     honest_until_ = world_.now() + 2 * world_.swarm().config.timing.promise.count();
+}
+
+std::string SimAuthority::damage_link_of(int node) {
+    constexpr std::array kNames = {"sound", "cut", "loses_write_answers", "slow", "loses_half"};
+    const size_t pick = world_.chance().below(kNames.size());
+    links_[node] = static_cast<Link>(pick);
+    return kNames[pick];
 }
 
 void SimAuthority::heal() {

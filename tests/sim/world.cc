@@ -229,14 +229,18 @@ void World::heal() {
         step_until(now_ + swarm_.delay_min_ns + swarm_.delay_spread_ns);
     }
     if (!oracle_.breach()) check_convergence();
-    if (!oracle_.breach() && converged()) check_survivor();
+    if (oracle_.breach() || !converged()) return;
+    has_survivor() && chance_.permille(400) ? check_survivor() : check_lasting_faults();
+}
+
+bool World::has_survivor() const {
+    const bool degrades = newest_.sync_k > 0 && newest_.on_unavailable == OnUnavailable::degrade;
+    return newest_.authority() && count() == 2 && degrades && !swarm_.beyond_bound;
 }
 
 // V3: one of two nodes dies for good. The other commits by the authority's vote, also after it was
 // stopped for a while, and after the authority was slow.
 void World::check_survivor() {
-    const bool degrades = newest_.sync_k > 0 && newest_.on_unavailable == OnUnavailable::degrade;
-    if (!newest_.authority() || count() != 2 || !degrades || swarm_.beyond_bound) return;
     step_until(now_ + 15 * kSecond);  // the leader corrects the record
     const int64_t promise = newest_.timing.promise.count();
     any_node()->crash(true);

@@ -106,7 +106,15 @@ class World {
     void clients();
     void canaries();
     void check_convergence();
+    bool has_survivor() const;
     void check_survivor();
+    // lasting_faults.cc
+    bool is_quorum(const std::vector<NodeKey>& voters) const;
+    void alternate(int64_t faulty_ns, int64_t sound_ns, const std::function<void(bool)>& set);
+    std::string give_steady_fault(SimNode& node);
+    std::string give_recurring_fault(SimNode& node);
+    bool is_blocked_by_design();
+    void check_lasting_faults();
 
     const uint64_t seed_;
     const Swarm swarm_;
