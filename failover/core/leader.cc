@@ -50,7 +50,8 @@ void Leader::begin(const Token& token) {
     may_have_rival_ = stored_.id.announces_list() && stored_.id.epoch > config_.id.epoch;
     // If only the authority voted, the replica has been missed for more than a promise already.
     const bool alone = token.grants.size() == 2 && token.has_authority();
-    blocked_since_ = alone ? now_ + -timing_.degrade_after : now_;
+    blocked_since_ = alone ? now_ + -context_.degrade_after : now_;
+    awaited_ = log_.end.position.lsn.next();
     next_renew_ = now_;
     send_to_others(Announce{token});
     act(action::BeginEpoch{token});
@@ -238,29 +239,32 @@ bool Leader::counts(const NodeKey& node, const Peer& peer) const {
 }
 
 // The k-th highest durable LSN of the sync members, without this node.
-Lsn Leader::acknowledged() const {
-    const Lsn own = log_.durable;  // C2: this node's copy counts only if it is synced
-    if (policy_.k == 0) return own;
+Lsn Leader::replicated() const {
+    if (policy_.k == 0) return log_.end.position.lsn;
     std::vector<Lsn> acked;
     for (const auto& [node, peer] : peers_) {
         if (counts(node, peer)) acked.push_back(peer.durable);
     }
     if (acked.size() < policy_.k) return Lsn(0);
     std::sort(acked.begin(), acked.end(), std::greater<>());
-    return std::min(own, acked[policy_.k - 1]);
+    return acked[policy_.k - 1];
 }
 
 void Leader::recompute_committed() {
     if (phase_ == LeaderPhase::releasing) return;
-    const Lsn lsn = acknowledged();
+    const Lsn lsn = std::min(log_.durable, replicated());  // C2: only a synced copy counts
     // C1: records of older epochs commit only together with a record of this epoch.
     const bool own = barrier_ != Lsn(0) && lsn >= barrier_ && lease_until_ != Instant{0};
     if ((own || mutant(Mutation::no_barrier)) && lsn > committed_.lsn) {
         committed_ = {epoch(), lsn};
-        blocked_since_ = now_;
         act(action::Committed{committed_});
     }
-    if (committed_.lsn >= log_.durable) blocked_since_ = now_;
+    // A slow replica makes progress, and each record still waits too long. This node may sync its
+    // own log only seconds later.
+    if (replicated() >= awaited_) {
+        awaited_ = log_.end.position.lsn;
+        blocked_since_ = now_;
+    }
     maybe_open();
     maintain_change();
     maintain_switchover();
@@ -316,7 +320,7 @@ std::vector<NodeKey> Leader::renewing(Instant at) const {
 void Leader::on_tick() {
     if (!active() || phase_ == LeaderPhase::releasing) return;
     // The first renewal follows the barrier and begins the lease.
-    if (barrier_ != Lsn(0) && now_ >= next_renew_) renew();
+    if (barrier_ != Lsn(0) && now_ >= renewal_due()) renew();
     recompute_lease();
     recompute_committed();
     set_gate();
@@ -325,9 +329,10 @@ void Leader::on_tick() {
 
 Instant Leader::deadline() const {
     if (!active() || phase_ == LeaderPhase::releasing) return Instant{INT64_MAX};
-    Instant due = barrier_ == Lsn(0) ? now_ + timing_.heartbeat : next_renew_;
+    Instant due = barrier_ == Lsn(0) ? now_ + timing_.heartbeat : renewal_due();
     if (gate_.state == GateState::open) due = std::min(due, gate_.until);
     if (phase_ == LeaderPhase::draining) due = std::min(due, drain_until_);
+    if (may_degrade() && now_ < degrade_due()) due = std::min(due, degrade_due());
     return due;
 }
 

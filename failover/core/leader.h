@@ -114,13 +114,14 @@ class Leader : NodePart {
     };
     enum class Change { none, storing_weaker, proving, storing };
 
+    Instant renewal_due() const;
     void renew();
     void count_answer(Peer& peer, Instant sent) const;
     bool may_renew(const NodeKey& voter) const;
     void recompute_lease();
     void recompute_committed();
     bool counts(const NodeKey& node, const Peer& peer) const;  // its acks count for commits
-    Lsn acknowledged() const;
+    Lsn replicated() const;
     void maybe_open();
     void set_gate();
     void begin_storing(Policy next, Change change);
@@ -128,6 +129,8 @@ class Leader : NodePart {
     bool has_stored_announcement() const;
     uint8_t reachable_k() const;
     bool hears_majority_since(Instant at) const;
+    bool may_degrade() const;  // a record waits for replicas, and need not wait for ever
+    Instant degrade_due() const { return blocked_since_ + context_.degrade_after; }
     void maintain_change();
     void maintain_strength();
     void maintain_switchover();
@@ -152,6 +155,7 @@ class Leader : NodePart {
     // Commits.
     Lsn barrier_;  // the epoch's first record; zero: not yet appended
     Position committed_;
+    Lsn awaited_;  // the log's end at blocked_since_
     Instant blocked_since_{0};
     // Policy: policy_ is in force for commits, a majority has stored_, next_ is being stored.
     Policy policy_;

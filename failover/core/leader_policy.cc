@@ -63,27 +63,37 @@ std::vector<NodeKey> Leader::not_storing() const {
     return voters;
 }
 
-bool Leader::may_strengthen() const {
+// The largest k that the replicas would meet at once.
+uint8_t Leader::reachable_k() const {
     const auto caught_up = [&](const NodeKey& node) {
         return peers_.at(node).durable >= committed_.lsn;
     };
-    return std::ranges::count_if(reachable(), caught_up) >= config_.sync_k;
+    return static_cast<uint8_t>(
+        std::min<size_t>(std::ranges::count_if(reachable(), caught_up), config_.sync_k));
 }
 
 // A voter that stores a weaker policy elects no successor without this node's vote. So a leader
 // that can send and cannot hear must not ask for one.
 // An authority renews too seldom for the second test.
 bool Leader::hears_majority_since(Instant at) const {
-    return now_ < lease_until_ && (config_.authority() || lease_until_ > at + timing_.lease);
+    return now_ < lease_until_ && (config_.authority() || lease_until_ >= at + timing_.lease);
+}
+
+bool Leader::may_degrade() const {
+    return config_.on_unavailable == OnUnavailable::degrade && barrier_ != Lsn(0) &&
+           policy_.k > 0 && replicated() < awaited_;
+}
+
+// A degrade must not wait for the next heartbeat.
+Instant Leader::renewal_due() const {
+    const bool is_sent = next_renew_ >= blocked_since_ + timing_.heartbeat;
+    if (!may_degrade() || is_sent) return next_renew_;
+    return std::min(next_renew_, blocked_since_ + context_.degrade_after / 2);
 }
 
 void Leader::maintain_change() {
-    // True if records that this node has synced wait for replicas for too long.
-    const bool blocked =
-        committed_.lsn < log_.durable && now_ >= blocked_since_ + context_.degrade_after;
-    if (blocked && hears_majority_since(blocked_since_) && barrier_ != Lsn(0) &&
-        change_ != Change::storing_weaker && policy_.k > 0 &&
-        config_.on_unavailable == OnUnavailable::degrade) {
+    if (may_degrade() && now_ >= degrade_due() && hears_majority_since(blocked_since_) &&
+        change_ != Change::storing_weaker) {
         // Nothing stronger is stored: use the stored policy again
         if (change_ == Change::proving) {
             policy_ = stored_;
@@ -119,11 +129,11 @@ void Leader::maintain_change() {
 }
 
 void Leader::maintain_strength() {
-    Policy configured = policy_;
-    configured.k = config_.sync_k;
-    if (policy_.k < config_.sync_k && may_strengthen()) {
-        if (mutant(Mutation::strengthen_early)) return begin_storing(configured, Change::storing);
-        policy_.k = config_.sync_k;  // first used for acks, stored later
+    if (policy_.k < config_.sync_k && policy_.k < reachable_k()) {
+        Policy stronger = policy_;
+        stronger.k = reachable_k();
+        if (mutant(Mutation::strengthen_early)) return begin_storing(stronger, Change::storing);
+        policy_ = stronger;  // first used for acks, stored later
         change_ = Change::proving;
         proof_ = Lsn(0);
         blocked_since_ = now_;

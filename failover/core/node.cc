@@ -36,6 +36,7 @@ Node::Node(const NodeStart& start, const Signer& signer, Instant now, Actions& o
       voter_(context_, start.voter, start.seed),
       candidate_(context_, voter_, start.seed + 1),
       leader_(context_, voter_, start.seed + 2) {
+    if (start.degrade_after) context_.degrade_after = *start.degrade_after;
     if (config_.authority())
         authority_.emplace(context_, voter_, candidate_, leader_, start.seed + 3);
     // With leases, a restart never restores the primary's role. Only a new grant gives it.

@@ -127,6 +127,8 @@ struct NodeStart {
     // it from BeginEpoch on, and adds one after a reboot, which may have lost shipped records.
     // After StepDown it clears it durably, before it gives the next event::Persisted.
     Epoch leads = {};
+    // Replaces that of the config. Only the leader uses it, and safety does not depend on it.
+    std::optional<Nanos> degrade_after = {};
 };
 
 // A base, because it must exist before the NodePart that refers to it.

@@ -48,6 +48,7 @@ struct NodeContext {
     Instant now;
     Instant progress = now;  // when the log's disk last finished a sync or a canary write
     bool stands = true;      // see event::MayStand
+    Nanos degrade_after = config.timing.degrade_after;  // see NodeStart
     Actions out = {};
 };
 

@@ -83,6 +83,8 @@ Status FailoverHost::start() {
         promised = std::max({promised, start_.epoch, epoch_guard_.promised()});
         if (start_.was_primary) start.leads = start_.epoch;
     }
+    const CommitPolicy commit = commit_policy_of(start_.list.config, start_.settings.commit);
+    if (commit.on_timeout == OnTimeout::degrade) start.degrade_after = commit.timeout;
     const failover::Timing& timing = start_.list.config.timing;
     const Instant now = boot_now();
     if (start_.was_primary) hopeful_until_ = now + timing.promise + timing.lease;
@@ -353,7 +355,9 @@ void FailoverHost::publish_policy(const failover::NodeView& view) {
     const uint32_t configured = start_.list.config.sync_k;
     const bool leads = view.role == failover::NodeRole::primary;
     const bool decides = configured > 0 && (leads || !manual());
-    control_->confirmations.store(decides ? (leads ? view.policy.k : configured) + 1u : 0u);
+    const uint32_t k = leads ? view.policy.k : configured;
+    const uint32_t before = control_->confirmations.exchange(decides ? k + 1 : 0);
+    if (k < configured && before > configured) ++control_->degradations;
 }
 
 // A leader counts the voters that renew its lease and take its records. Any other node counts

@@ -83,6 +83,31 @@ TEST_CASE("partitions: a primary that hears nobody stores no degrade, so the rep
     CHECK(cluster.is_open(1 - old));
 }
 
+TEST_CASE("partitions: a short timeout degrades before the next heartbeat") {
+    Config config = degrading(config_of(2, 1, 1));
+    config.timing.degrade_after = 40ms;
+    for (Nanos phase = 0ms; phase < config.timing.heartbeat; phase += 50ms) {
+        Partitioned cluster(config, 0, true);
+        cluster.run(phase + 10ms);
+        const int old = cluster.primary();
+        cluster.cut[1 - old] = true;
+        cluster.append(old, cluster.node(old).leader().epoch().value);
+        cluster.run(60ms);
+        CHECK(cluster.node(old).leader().policy().k == 0);
+    }
+}
+
+TEST_CASE("partitions: a degrade does not wait for the sync of the primary's own log") {
+    Partitioned cluster(degrading(config_of(2, 1, 1)), 0, true);
+    const int old = cluster.primary();
+    cluster.cut[1 - old] = true;
+    LogState& log = cluster.logs[static_cast<size_t>(old)];
+    log.end.position.lsn = log.end.position.lsn.next();
+    cluster.step(old, event::LogMoved{log});
+    cluster.run(cluster.config.timing.degrade_after);
+    CHECK(cluster.node(old).leader().policy().k == 0);
+}
+
 TEST_CASE("partitions: a primary that gets no answers to its writes leaves the authority alone") {
     Partitioned cluster(degrading(config_with_authority(2)), 0, true);
     cluster.run(30s);
