@@ -329,6 +329,8 @@ std::string failover_status(const FailoverFacts& facts) {
         {"policy",
          {{"k", view.policy.k},
           {"configured_k", config.sync_k},
+          {"epoch", view.policy.id.epoch.value},
+          {"step", view.policy.id.step},
           {"level", "durable"},  // found_voters() makes no other
           {"paused", view.policy.paused}}},
         {"watermark", to_string(view.watermark)},

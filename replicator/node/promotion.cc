@@ -108,6 +108,21 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
 
+// As failover::has_quorum(). A witness may not have heard of the degraded commits themselves.
+void weigh_degrade(PromotionPlan& plan, const failover::Config& config, Position end,
+                   std::span<const PolledStatus> answers) {
+    const PolledStatus& newest = *std::ranges::max_element(
+        answers, {}, [](const auto& one) { return std::pair(one.reached, one.policy); });
+    const Epoch degraded_in = newest.policy.first;
+    if (newest.policy_k >= config.sync_k || degraded_in == Epoch(0) || degraded_in < end.epoch)
+        return;
+    const size_t replicas = std::ranges::count(plan.answering, false, &Member::witness);
+    if (replicas + newest.policy_k >= failover::k_max(config)) return;
+    plan.unsafe.push_back(
+        "the primary has degraded, so members that do not answer may have the only copies of its "
+        "last commits");
+}
+
 void add_warning(PromotionPlan& plan, const std::string& warning) {
     const std::string earlier = text(plan.json, "warning");
     plan.json["warning"] = earlier + (earlier.empty() ? "" : "; also, ") + warning;
@@ -315,7 +330,9 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     const size_t all = config.manual() ? members.size() + 1 : config.members.size();
     count_votes(plan, config, all, granting + (authority && authority->would_elect),
                 std::ranges::count_if(answers, &PolledStatus::suspect));
+    own.reached = true;
     answers.push_back(own);
+    weigh_degrade(plan, config, end, answers);
     if (config.manual() && may_all_be_removed(elections_.list(), answers))
         plan.unsafe.push_back(kMayBeRemoved);
     return highest;

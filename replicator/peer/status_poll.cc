@@ -140,6 +140,9 @@ void read_failover(const Json& failover, PolledStatus& into) {
     into.open = into.open && text(failover, "gate") == "open";
     into.data_needed = number(failover, "data_needed");
     into.suspect = flag(failover, "suspect");
+    const Json& policy = at(failover, "policy");
+    into.policy = {Epoch(number(policy, "epoch")), number(policy, "step")};
+    into.policy_k = number(policy, "k");
     if (const auto at = parse_position(text(failover, "watermark"))) into.watermark = *at;
     std::string config = text(failover, "config");
     std::ranges::replace(config, '.', ':');

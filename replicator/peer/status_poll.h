@@ -80,7 +80,9 @@ struct PolledStatus {
     bool is_replaceable = false;  // if all other voters run, they can elect and confirm
     std::pair<Epoch, uint64_t> voters;             // epoch and version of its list of voters
     std::map<std::string, std::string> addresses;  // of those voters, by key in hex
-    Position watermark;                            // see failover::NodeView
+    std::pair<Epoch, uint64_t> policy;  // epoch and step of its newest policy; zero: none
+    size_t policy_k = 0;
+    Position watermark;  // see failover::NodeView
     bool lost_hard_state = false;
     bool leaderless = false;
 };

@@ -1,0 +1,46 @@
+"""With automatic failover, the voters degrade."""
+from groups import *
+from network_cases import relay
+from voter_cases import elect
+from witness_cases import DEGRADES, failover, takes_writes
+
+
+def k(lab, node):
+    return failover(lab, node)['policy']['k']
+
+
+def commit(lab, node):
+    return failure(lab.connect(node + '/x.db'), 'INSERT INTO t VALUES(1)')
+
+
+@case
+def a_replica_that_is_slow_and_steady_causes_a_degrade(lab):
+    a, b = elect(lab, 'abw', **DEGRADES).replace('w', '')
+    lab.must('pause', a), lab.kill(a), relay(lab, b, bytes_a_second=100_000), lab.start(a), takes_writes(lab, a), lab.streams(a)
+    for _ in range(60):
+        run(a + '/x.db', 'INSERT INTO ballast VALUES(randomblob(30000))'), time.sleep(0.02)
+    assert not commit(lab, a) and lab.must('status', a)['commits_confirmed']['degradations'] > 0
+
+
+@case
+def a_degrade_comes_after_the_primarys_own_timeout(lab):
+    a, b = elect(lab, 'abw', **DEGRADES | dict(ack_timeout='1h')).replace('w', '')
+    lab.must('pause', a), lab.kill(a)
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK_TIMEOUT='1s'):
+        lab.start(a), takes_writes(lab, a), lab.kill(b)
+        assert not commit(lab, a)
+
+
+@case
+def a_degrade_ends_in_part_when_some_replicas_return(lab):
+    a, b, c = elect(lab, 'abcvw', **DEGRADES | dict(ack='durable:2')).replace('v', '').replace('w', '')
+    takes_writes(lab, a), lab.kill(b, c), eventually(lambda: not commit(lab, a) and k(lab, a) == 0)
+    lab.start(b), eventually(lambda: k(lab, 'w') == 1)
+    lab.start(c), eventually(lambda: k(lab, 'w') == 2)
+
+
+@case
+def the_plan_of_a_promotion_names_a_degrade(lab):
+    a, b = elect(lab, 'abw', **DEGRADES).replace('w', '')
+    takes_writes(lab, a), lab.kill(b), eventually(lambda: not commit(lab, a)), lab.kill(a), lab.start(b)
+    eventually(lambda: 'has degraded' in str(lab.tanist('promote', b, '--dry-run')))
