@@ -41,20 +41,24 @@ class PageSource {
 };
 
 // A commit that writes page 1 exactly as given.
-class FirstPage final : public PageSource {
+class FirstPages final : public PageSource {
   public:
-    FirstPage(Bytes image, uint32_t db_pages) : image_(std::move(image)), db_pages_(db_pages) {}
-    uint32_t page_count() const override { return 1; }
-    uint32_t page_bytes() const override { return static_cast<uint32_t>(image_.size()); }
+    FirstPages(Bytes images, uint32_t page_bytes, uint32_t db_pages)
+        : images_(std::move(images)), page_bytes_(page_bytes), db_pages_(db_pages) {}
+    uint32_t page_count() const override {
+        return static_cast<uint32_t>(images_.size() / page_bytes_);
+    }
+    uint32_t page_bytes() const override { return page_bytes_; }
     uint32_t db_pages() const override { return db_pages_; }
     bool keeps_write_version() const override { return true; }
-    Result<Pgno> page(uint32_t, MutableBytes image) override {
-        std::copy(image_.begin(), image_.end(), image.begin());
-        return Pgno(1);
+    Result<Pgno> page(uint32_t index, MutableBytes image) override {
+        std::copy_n(&images_[size_t{index} * page_bytes_], page_bytes_, image.begin());
+        return Pgno(index + 1);
     }
 
   private:
-    Bytes image_;
+    Bytes images_;
+    uint32_t page_bytes_;
     uint32_t db_pages_;
 };
 

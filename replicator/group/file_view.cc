@@ -527,7 +527,7 @@ Status FileView::commit_mark(bool marked) {
     Bytes image(page_bytes_);
     TANIST_TRY(read(1, image));
     if (marked) set_replica_page_1(image);
-    FirstPage page(std::move(image), pages_);
+    FirstPages page(std::move(image), page_bytes_, pages_);
     return WalWriter(*connection_, *connection_)
         .commit_under_lock(page, marked ? Synchronous::normal : Synchronous::full);
 }
@@ -553,22 +553,22 @@ Status FileView::set_mark(bool marked, FilePlace& known) {
     return done;
 }
 
-Status commit_moved(SqliteHandle& database, Bytes image, int64_t successor) {
-    FirstPage page(moved_page_1(std::move(image), successor), 1);
-    return WalWriter(database, database).commit_under_lock(page, Synchronous::full);
+Status commit_moved(SqliteHandle& database, const Bytes& image, int64_t successor, ByteView views) {
+    const Bytes images = moved_database(image, successor, views);
+    const auto page_bytes = static_cast<uint32_t>(image.size());
+    FirstPages pages(images, page_bytes, static_cast<uint32_t>(images.size() / page_bytes));
+    return WalWriter(database, database).commit_under_lock(pages, Synchronous::full);
 }
 
-Status FileView::commit_moved(int64_t successor) {
+Status FileView::commit_moved(int64_t successor, ByteView views) {
     Bytes image(page_bytes_);
     TANIST_TRY(read(1, image));
     if (!connection_ || held_ != Held::wal) return changed();
-    return tanist::commit_moved(*connection_, std::move(image), successor);
+    return tanist::commit_moved(*connection_, image, successor, views);
 }
 
 Status FileView::commit_again() {
-    if (!connection_ || held_ != Held::wal) return changed();
-    const std::optional<int64_t> moved_to = TANIST_TRY(successor());
-    return moved_to ? commit_moved(*moved_to) : commit_mark(false);
+    return connection_ && held_ == Held::wal ? commit_mark(false) : changed();
 }
 
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this

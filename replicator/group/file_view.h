@@ -46,9 +46,8 @@ enum class WalOrigin { unknown, known };
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal = WalOrigin::unknown);
 
-// Makes a database empty and read-only for good. `image` is its page 1. `successor` is the identity
-// of the file that has its data. Requires: WRITE.
-Status commit_moved(SqliteHandle& database, Bytes image, int64_t successor);
+// Makes a database empty and read-only for good: see moved_database(). Requires: WRITE.
+Status commit_moved(SqliteHandle& database, const Bytes& image, int64_t successor, ByteView views);
 
 class FileView {
   public:
@@ -134,7 +133,7 @@ class FileView {
     // before.
     Status set_mark(bool marked, FilePlace& known);
     // Makes the database empty and read-only for good. Requires: keep() and hold().
-    Status commit_moved(int64_t successor);
+    Status commit_moved(int64_t successor, ByteView views);
     // Repeats page 1 in a durable commit. That overwrites a commit which a killed program has
     // written and not published, and which a recovery would accept. Requires: keep() and hold().
     Status commit_again();

@@ -8,6 +8,7 @@
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/shm/pack_request.h"
+#include "replicator/sqlite/btree/failing_views.h"
 #include "replicator/sqlite/database_header.h"
 
 namespace tanist {
@@ -263,7 +264,9 @@ struct Move {
     FilePlace copied = {};
     std::unique_ptr<SqliteHandle> target = {};
     const std::string arguments = move_arguments(from.path, to.path);
-    Bytes first_page = {};  // of the target
+    std::string interrupted = {};  // the arguments of an earlier run of this move
+    Bytes first_page = {};         // of the target
+    Bytes views = {};              // for the old file
     Instant held = {};
 
     Status copy_newest(const std::function<Status(PageList)>& write);
@@ -434,7 +437,7 @@ Error Move::abandon(const Error& why) {
 // file without reading it. That one will use the WAL of the next file with this name, so the
 // deleted file must be empty and marked, too.
 Status Move::remove_target() {
-    const Status marked = commit_moved(*target, first_page, from.first->identity());
+    const Status marked = commit_moved(*target, first_page, from.first->identity(), {});
     for (int tries = 0; marked && tries < kMoveRoundsMax; ++tries, pause_for(kQuickRound)) {
         const auto written = target->checkpoint_passive();
         if (written && written->backfilled == written->wal_frames) return remove_database(to.path);
@@ -478,6 +481,7 @@ Status Move::catch_up_and_hold() {
         TANIST_TRY(copy_changes());
         TANIST_TRY(to.await_archive(kReplicasFollowWithin, make_way));
     }
+    views = TANIST_TRY(failing_views(api, from.path, unfinished_path(to.path)));
     for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
         const Instant began = boot_now();
         TANIST_TRY(copy_changes());
@@ -528,7 +532,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     }
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
-    const Status marked = move.view.commit_moved(move.to.first->identity());
+    const Status marked = move.view.commit_moved(move.to.first->identity(), move.views);
     move.view.release();
     const Result<Lsn> gone = marked ? move.from.await(kWritersWaitLongest) : marked.error();
     if (!gone) {

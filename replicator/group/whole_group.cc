@@ -360,7 +360,7 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
     const auto pack = open_to_read(api, layout.db);
     const auto packed = TANIST_TRY(pack ? (*pack)->find(name) : pack.error());
     if (!packed) return Error{Errc::not_found, "the group has no such database, or not yet"};
-    if (packed->pages == 1) {
+    if (packed->pages != 0) {
         Bytes page(packed->page_bytes);
         TANIST_TRY((*pack)->read(*packed, 1, page));
         if (page[kWriteVersionAt] == kWriteVersionMoved) {

@@ -37,21 +37,37 @@ inline std::optional<uint32_t> used_pages_in(ByteView header) {
     return count;
 }
 
-// Turns page 1 into that of an empty database which `tanist move` leaves behind. Source:
+// Returns the pages of the database without rows which `tanist move` leaves behind. `image` is its
+// page 1. `successor` is the identity of the file that has its data. `views` is empty, or a
+// database of the same page size and encoding that has views and nothing else. Source:
 // https://www.sqlite.org/fileformat2.html#b_tree_pages
-inline Bytes moved_page_1(Bytes image, int64_t successor) {
-    constexpr size_t kHeaderBytes = sizeof(DatabaseHeader);
+inline Bytes moved_database(Bytes image, int64_t successor, ByteView views) {
+    constexpr size_t kTreeAt = sizeof(DatabaseHeader);
+    constexpr uint8_t kInterior = 0x05, kLeaf = 0x0D;
     const size_t page_bytes = image.size();
-    image.resize(kHeaderBytes);
+    // Only page 1 may be an interior page without cells. If the views have such a root, it goes.
+    const bool keeps_root = !views.empty() && load_be16(&views[kTreeAt + 3]) != 0;
+    const auto pages =
+        static_cast<uint32_t>(std::max<size_t>(views.size() / page_bytes, 1) + keeps_root);
+    image.resize(kTreeAt);
     image.resize(kSuccessorAt);
     ByteWriter(image).u64(successor);
     image.resize(page_bytes);
     image[kWriteVersionAt] = kWriteVersionMoved;
-    store_be32(&image[28], 1);                                           // pages
+    store_be32(&image[28], pages);
     for (const size_t at : {32, 36, 52, 64}) store_be32(&image[at], 0);  // free list, auto_vacuum
-    store_be32(&image[40], load_be32(&image[40]) + 1);                   // schema cookie
-    image[kHeaderBytes] = 0x0D;                                          // a table's leaf
-    store_be32(&image[kHeaderBytes + 3], (image.size() - image[20]) & 0xFFFF);  // without cells
+    store_be32(&image[kSchemaCookieAt], load_be32(&image[kSchemaCookieAt]) + 1);
+    if (!views.empty()) image[kReservedBytesAt] = views[kReservedBytesAt];
+    image[kTreeAt] = views.empty() ? kLeaf : kInterior;
+    store_be32(&image[kTreeAt + 3], (page_bytes - image[kReservedBytesAt]) & 0xFFFF);  // no cells
+    if (views.empty()) return image;
+    store_be32(&image[kTreeAt + 8], keeps_root ? pages : load_be32(&views[kTreeAt + 8]));
+    image.insert(image.end(), views.begin() + page_bytes, views.end());
+    if (!keeps_root) return image;
+    // Cell pointers would cover the successor, so the root of the views becomes the last page.
+    const auto root = image.insert(image.end(), views.begin(), views.begin() + page_bytes);
+    const size_t header_bytes = views[kTreeAt] == kLeaf ? 8 : 12;
+    std::copy_n(&views[kTreeAt], header_bytes + 2 * load_be16(&views[kTreeAt + 3]), root);
     return image;
 }
 

@@ -314,3 +314,72 @@ def the_advice_of_an_open_move_quotes_its_names(lab):
     two_groups(lab), create('a/x y.db', 1), shows('b/x y.db', 1), lab.nodes['b'].send_signal(signal.SIGSTOP)
     lab.tanist('move', 'a/x y.db', '--to', 'c'), (notice := lab.must('status', 'c')['notice'])
     assert f"'{lab.folder}/a/x y.db' --to '{lab.folder}/c/x y.db'" in notice
+
+
+@case
+def a_statement_for_a_moved_database_does_not_reach_an_attached_one(lab):
+    create('a/y.db', 7), two_groups(lab)
+    with stock('a/x.db') as db:
+        db.execute("ATTACH 'a/y.db' AS y"), lab.must('move', 'a/x.db', '--to', 'c')
+        assert failure(db, 'DELETE FROM t') and 'open the new path' in complaint(db, 'SELECT * FROM t')
+    shows('b/y.db', 7)
+
+
+def complaint(db, sql):
+    try:
+        db.execute(sql)
+    except sqlite3.Error as error:
+        return str(error)
+
+
+@case
+def the_file_that_a_move_leaves_is_sound_for_every_schema(lab):
+    two_groups(lab)
+    for n, (page, encoding, tables) in enumerate([(512, 'UTF-8', 300), (65536, 'UTF-16be', 1), (1024, 'UTF-16le', 9), (4096, 'UTF-8', 0)]):
+        run(path := f'a/{n}.db', f"PRAGMA page_size={page}; PRAGMA encoding='{encoding}'; PRAGMA auto_vacuum=FULL; PRAGMA journal_mode=WAL")
+        add_tables(path, tables), run(path, f'CREATE TABLE "it""s {"ü" * 900}"(v INTEGER PRIMARY KEY AUTOINCREMENT)' * bool(tables))
+        lab.must('move', path, '--to', 'c'), lab.streams('a')
+        with stock(f'b/{n}.db') as db:
+            assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
+            assert db.execute('SELECT count(*) FROM sqlite_master').fetchone() == (tables + bool(tables),)
+
+
+@case
+def an_interrupted_move_ends_after_its_directory_was_renamed(lab):
+    create('a/x.db', 1), lab.cluster('a'), lab.cluster('cd')
+    with waiting_move(lab) as mover:
+        mover.kill()
+    lab.stop('a'), os.rename('a', 'g'), lab.start('g')
+    eventually(lambda: 'did not happen' in str(lab.tanist('move', 'g/x.db', '--to', 'c')))
+    assert 'interrupted' not in lab.must('status', 'g')['notice'] + lab.must('status', 'c')['notice']
+
+
+@case
+def the_old_archive_lacks_a_database_when_its_move_ends(lab):
+    create('a/x.db', 1), lab.cluster('a', archive=os.path.abspath('old'), archive_every='1h'), lab.cluster('c', archive=os.path.abspath('new'))
+    lab.must('move', 'a/x.db', '--to', 'c'), lab.kill('a', 'c'), lab.must('restore', 'old', 'restored')
+    assert values('restored/x.db') is None
+
+
+@case
+def a_move_does_not_count_on_a_replica_without_a_vote(lab):
+    create('a/x.db', 1), lab.cluster('cd'), lab.cluster('abw', *AUTOMATIC), takes_writes(lab, 'a')
+    lab.kill('b'), lab.start('f'), lab.add('a', 'f'), lab.streams('a')
+    assert 'too few replicas' in str(lab.tanist('move', 'a/x.db', '--to', 'c')) and values('a/x.db')
+
+
+@case
+def the_doctor_warns_if_two_groups_share_an_archive(lab):
+    for node in 'ac':
+        os.makedirs(node, exist_ok=True), create(node + '/x.db'), lab.cluster(node, archive=os.path.abspath('shared')), lab.wait_archived(node)
+    assert 'another database uses this archive' in str(lab.tanist('doctor', 'a'))
+
+
+@case
+def the_file_that_a_move_leaves_is_sound_if_its_views_just_fill_a_page(lab):
+    lab.cluster('a'), lab.cluster('c')
+    for tables in range(1, 12):
+        run(path := f'a/{tables}.db', 'PRAGMA page_size=512; PRAGMA journal_mode=WAL;' + ''.join(f'CREATE TABLE t{n}(v);' for n in range(tables)))
+        lab.must('move', path, '--to', 'c')
+        with stock(path) as db:
+            assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]

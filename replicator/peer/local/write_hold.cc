@@ -57,7 +57,7 @@ Result<bool> WriteHold::set_writable(bool writable) {
     if (!is_replica_page_1(image)) return false;
     if (writable) set_primary_page_1(image);
     WalWriter writer(*handle_, *handle_);
-    FirstPage page(std::move(image), reader.db_pages());
+    FirstPages page(image, static_cast<uint32_t>(image.size()), reader.db_pages());
     TANIST_TRY(writer.commit_under_lock(page, Synchronous::full));
     return true;
 }
