@@ -224,6 +224,15 @@ Exit run_move(const Options& options) {
         if (from && !find_group(next) && find_group(with_folder)) next = with_folder;
     }
     const std::optional<GroupFile> to = find_group(next);
+    // Another user's group may be hidden from this one.
+    const auto own = owner_of(from ? from->group.directory : old.db);
+    const auto other = owner_of(to ? to->group.directory : options.to);
+    if (from && own && other && *own != *other) {
+        return refused(options.to + " belongs to user " + std::to_string(*other) +
+                       ", and the old group to user " + std::to_string(*own) +
+                       "; a move needs one owner, so end the database's programs, and copy it with "
+                       "tanist backup");
+    }
     if (!from || !to) {
         return invalid((from ? next.db : old.db) +
                        " matches the patterns of no group; see: tanist init --help");

@@ -188,8 +188,16 @@ struct MoveSide {
     Status has_replicas() const {
         const uint32_t peers = control->peers.load();
         uint32_t streaming = 0;
-        for (uint32_t i = 0; i < peers; ++i)
-            streaming += control.peer(i).state == PeerState::streaming;
+        // With automatic failover, a replica without a vote confirms nothing.
+        const Json voters = at(parse_json(control.failover()), "voters");
+        for (uint32_t i = 0; i < peers; ++i) {
+            const PeerReport peer = control.peer(i);
+            const auto is_peer = [&](const Json& one) {
+                return text(one, "endpoint") == peer.endpoint;
+            };
+            streaming += peer.state == PeerState::streaming &&
+                         (voters.empty() || std::ranges::any_of(voters, is_peer));
+        }
         if (!rule.waits() || streaming >= replicas_needed(rule, peers)) return ok_status();
         return refused("too few replicas follow " + file.group.root() +
                        " to protect the database; see: tanist status");
@@ -320,7 +328,9 @@ Status Move::record(bool has_begun) const {
     for (const MoveSide* side : has_begun ? std::array{&from, &to} : std::array{&to, &from}) {
         const std::string path = side->file.group.moves();
         NameSet lines = TANIST_TRY(read_moves(side->file.group));
-        std::erase_if(lines, [&](const auto& one) { return arguments_in(one) == arguments; });
+        std::erase_if(lines, [&](const auto& one) {
+            return arguments_in(one) == arguments || arguments_in(one) == interrupted;
+        });
         if (has_begun) lines.insert(key_of(*from.first) + key_of(*to.first) + " " + arguments);
         TANIST_TRY(write_names(path, lines));
     }
@@ -337,8 +347,12 @@ Result<bool> Move::finish_interrupted() {
                            from.file.group.moves());
         }
         if (!line.starts_with(old_key)) continue;
-        // A second move would empty the old file, and the first would seem to have happened.
-        if (arguments_in(line) != arguments) return refused(advice_for(line));
+        // A second move would empty the old file, and the first would seem to have happened. The
+        // paths of the same move differ if a directory was renamed.
+        const bool is_same = line.ends_with(move_arguments("", to.path)) ||
+                             new_key_in(line) == TANIST_TRY(key_at(to.path));
+        if (!is_same) return refused(advice_for(line));
+        interrupted = arguments_in(line);
         return decide_interrupted(line);
     }
     const NameSet lines = TANIST_TRY(read_moves(to.file.group));
@@ -503,9 +517,16 @@ Moved Move::complete(Nanos pause) {
         to.first = TANIST_TRY(stamp_of(to.path));
         return to.await_archive(kStalledAfter);
     };
-    const Status archived = from.archives() ? archive() : ok_status();
-    return {pause, from.ack, to.ack,
-            archived ? "" : "a restore may lack commits: " + archived.error().message};
+    const auto warning = [&]() -> std::string {
+        if (!from.archives()) return "";
+        if (const Status archived = archive(); !archived)
+            return "a restore may lack commits: " + archived.error().message;
+        const Status emptied = from.await_archive(kStalledAfter);
+        return emptied ? ""
+                       : "a restore of the old group may still have the database: " +
+                             emptied.error().message;
+    };
+    return {pause, from.ack, to.ack, warning()};
 }
 
 }  // namespace

@@ -20,7 +20,8 @@ inline std::string command_for(const std::string& line) {
     return "tanist move " + move_arguments(shell_word(words.substr(0, end)), shell_word(to));
 }
 inline std::string advice_for(const std::string& line) {
-    return "a move was interrupted; remove neither file, and run: " + command_for(line);
+    return "a move was interrupted; remove neither file, and run, with the files' present paths: " +
+           command_for(line);
 }
 
 inline Result<NameSet> read_moves(const Layout& group) {
