@@ -35,6 +35,7 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
                 kPollAgain};
     }
     if (!member.unready.empty()) return {"cannot take over: " + member.unready, kPollAgain};
+    if (std::string why = why_primary_is_unreached(member); !why.empty()) return {why, kPollAgain};
     // The successor signs its list anew, which would undo every change that it has missed.
     if (member.list != std::pair(list.epoch, list.version))
         return {"lacks the newest member list; it is told soon", kPollAgain};

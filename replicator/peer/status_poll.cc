@@ -218,6 +218,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.may_be_removed = into.role == "replica" && (at(json, "problems").contains("removed") ||
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
+    into.unreached_primary = text(json, "unreached_primary");
     into.stock_connections = text(json, "stock_connections");
     read_archive(json, into);
     into.lacks_max_lag = flag(json, "lacks_max_lag");
@@ -296,6 +297,13 @@ Status check_asked(std::span<const PolledStatus> answers) {
 }
 
 // A primary may live if it has no address, or if it runs and does not admit this node.
+std::string why_primary_is_unreached(const PolledStatus& said) {
+    if (said.unreached_primary.empty()) return "";
+    return "does not reach this primary at " + said.unreached_primary +
+           ", so this node could not follow it; open that port, or set `advertise` here to an "
+           "address that works there";
+}
+
 bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> answers) {
     const Member* primary = list.node_of(list.author);
     if (primary == nullptr) return false;

@@ -57,6 +57,7 @@ struct PolledStatus {
     std::string differs;              // its problem of that kind; "": none
     std::string engine_problem;       // likewise
     std::string unready;              // why a replica might fail to take over just now
+    std::string unreached_primary;    // the primary's address, if it does not answer this replica
     std::string stock_connections;    // a replica's warning of programs that may stay read-only
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
@@ -95,6 +96,9 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into);
 // "": nothing is known.
 std::string what_successor_lacks(const Json& status, const std::string& name,
                                  const PolledStatus& said);
+
+// Why the primary could not follow this replica after a switchover, with the remedy. "": it could.
+std::string why_primary_is_unreached(const PolledStatus& said);
 
 // A node that is down at its removal is never told, and takes its primary for lost. True: the
 // primary of `list` may live, and none of the `answers` has heard from it that it is a member.

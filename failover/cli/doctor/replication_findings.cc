@@ -322,6 +322,8 @@ void find_successor(const Json& status, const PolledStatus& said, Findings& find
         if (!flag(member, "may_lead")) continue;
         const std::string lacks = what_successor_lacks(status, text(member, "name"), said);
         if (!lacks.empty()) findings.warns("successor", lacks, "");
+        if (const std::string why = why_primary_is_unreached(said); !why.empty())
+            findings.warns("successor", text(member, "name") + " " + why, "");
     }
 }
 
