@@ -96,3 +96,20 @@ def nodes_without_keys_share_a_port_at_different_addresses(lab):
 def a_node_without_keys_listens_at_one_port_of_two_addresses(lab):
     share_port(lab), create('a/x.db'), lab.must('init', 'a'), lab.start('b', '--listen', lab.endpoint('z'))
     lab.add('a', 'z'), lab.start('a'), lab.streams('a')
+
+
+@case
+def no_role_is_handed_to_a_replica_that_does_not_reach_its_primary(lab):
+    create('a/x.db'), lab.cluster(ack='durable:1'), lab.kill('a')
+    with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=lab.endpoint('z')):
+        lab.start('a'), lab.streams('a')
+    eventually(lambda: 'does not reach this primary' in str(lab.tanist('doctor', 'a')))
+    lab.stop('a'), lab.start('a'), eventually(lambda: not failure(lab.connect('a/x.db'), 'INSERT INTO t VALUES(1)'))
+    lab.must('switchover', 'a', '--to', lab.endpoint('b'))
+
+
+@case
+def the_doctor_names_an_advertised_address_that_the_voters_do_not_use(lab):
+    create('a/x.db'), lab.cluster('abw', *AUTOMATIC), eventually(lambda: lab.must('status', 'b')['failover'])
+    lab.kill('b'), lab.set('b', advertise=lab.endpoint('z')), lab.start('b')
+    eventually(lambda: 'the voters dial ' + lab.endpoint('b') in str(lab.tanist('doctor', 'b')))

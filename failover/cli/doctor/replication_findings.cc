@@ -161,6 +161,21 @@ Status find_conflict(const Layout& layout, const HistoryFolder& history, Finding
     return ok_status();
 }
 
+// An engine and `restore_if_missing` choose by the database's path. `tanist restore` does not.
+Status find_other_databases(const Layout& layout, const HistoryFolder& history,
+                            Findings& findings) {
+    const std::vector<HistoryFolder> histories = TANIST_TRY(history.siblings());
+    if (histories.size() < 2) return ok_status();
+    const std::vector<HistorySpan> all = TANIST_TRY(read_spans(histories));
+    const Result<const HistorySpan*> chosen = choose_history(all, Latest{});
+    if (!chosen && lineage_of(all, layout.db).size() != all.size())
+        findings.warns("restore",
+                       "a restore must name this node's folder " + history.where() +
+                           ", because another database uses this archive",
+                       "give each database or group an archive of its own");
+    return ok_status();
+}
+
 // A running engine reports a conflict itself, and makes a base that is due.
 void find_at_rest(const Layout& layout, const Settings& settings, const HistoryFolder& history,
                   const RestorePlan& plan, Findings& findings) {
@@ -210,6 +225,7 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
     if (const ArchivedFile* tip = catalog->tip(); tip != nullptr && catalog->lacks_part(*tip))
         return corrupt(history.where(tip->name()) + " has lost a part");
     find_missing_records(*catalog, findings);
+    static_cast<void>(find_other_databases(layout, history, findings));  // it only warns
     if (!engine_lives(layout.ship_lock())) find_at_rest(layout, settings, history, plan, findings);
     const auto opens = [&](const ArchivedFile& file) {
         return file.key == 0 || file.key == history.key();
@@ -387,6 +403,19 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
     }
 }
 
+// The voters keep a listed address as long as it answers.
+void find_own_address(const Layout& layout, const Json& status, Findings& findings) {
+    const std::string own = text(status, "endpoint");
+    for (const Json& voter : at(at(status, "failover"), "voters")) {
+        if (!flag(voter, "self") || own.empty() || text(voter, "endpoint") == own) continue;
+        findings.warns(
+            "address",
+            "this node advertises " + own + ", and the voters dial " + text(voter, "endpoint"),
+            "unless that is meant, run on the primary: tanist members move " + layout.argument() +
+                " " + shell_word(text(voter, "name")) + " " + shell_word(own));
+    }
+}
+
 void find_log(const Layout& layout, const Json& status, LastChange& last, Findings& findings) {
     if (!path_exists(layout.log())) return findings.passes("log", "not begun yet");
     auto cipher = log_cipher_of(layout.log());
@@ -466,6 +495,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     }
     find_engine(layout, status, node->role, findings);
     find_failover(status, findings);
+    find_own_address(layout, status, findings);
     LastChange last;
     find_log(layout, status, last, findings);
     const bool runs = has_engine(layout, status);
