@@ -11,6 +11,7 @@
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/status_poll.h"
+#include "replicator/wire/address/resolver.h"
 
 namespace tanist {
 namespace {
@@ -259,8 +260,9 @@ Json way_to_repeat_move(const Asked& self, const Asked& other) {
 
 // A member is heard, and does not answer at its listed address.
 Json way_to_moved_voter(const Member& moved, const std::vector<Asked>& answering) {
-    const std::string why =
-        moved.name + " was heard just now, and does not answer at " + moved.endpoint;
+    const std::string lookup = resolve(moved.endpoint).failure;
+    const std::string why = moved.name + " was heard just now, and " +
+                            (lookup.empty() ? "does not answer at " + moved.endpoint : lookup);
     std::string address = "ADDRESS";
     for (const Asked& node : answering) {
         const auto known = node.said.addresses.find(to_string(moved.key));

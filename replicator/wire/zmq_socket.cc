@@ -69,8 +69,11 @@ Error bind_error(const std::string& endpoint, int number, const char* text) {
             return {Errc::busy, endpoint +
                                     " is in use by another program; stop that one or choose "
                                     "another endpoint"};
+        case ENODEV:  // libzmq looks up no host name here
+            return {Errc::io, endpoint +
+                                  " has no IP address or interface of this machine; listen on "
+                                  "0.0.0.0, and put a host name into `advertise`"};
         case EADDRNOTAVAIL:
-        case ENODEV:
             return {Errc::io, endpoint +
                                   " is not an address of this machine; listen on one that is, or "
                                   "on 0.0.0.0"};

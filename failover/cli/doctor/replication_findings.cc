@@ -297,7 +297,6 @@ std::vector<Member> replicas_of(const Layout& layout, const Json& status, Findin
 
 std::string why_unreached(const PolledStatus& said) {
     if (!said.obstacle.empty()) return said.obstacle;
-    if (std::string why = resolve(said.endpoint).failure; !why.empty()) return why;
     return "nobody answers on " + said.endpoint +
            (said.runs ? "; a program runs there, but it hangs or has other keys"
                       : "; is tanistd running there, and is this its --listen endpoint?");
@@ -395,6 +394,8 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
         } else if (!said.asked) {
             findings.fails("replicas", "cannot ask " + endpoint + ": " + said.asked.error().message,
                            "mend that on this node, and run the doctor again");
+        } else if (const std::string lookup = resolve(endpoint).failure; !lookup.empty()) {
+            findings.fails("replicas", lookup, "");
         } else {
             findings.fails(
                 "replicas", why_unreached(said),

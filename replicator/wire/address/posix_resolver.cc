@@ -118,8 +118,9 @@ Resolved resolve(const std::string& endpoint) {
         resolved.endpoints.push_back(std::string("tcp://") + text + ":" + parts.port);
     }
     if (name.addresses.empty() && name.error != 0) {
-        resolved.failure = "no IPv4 address was found for " + parts.host + " (" +
-                           ::gai_strerror(name.error) + "); check the name and the name server";
+        resolved.failure =
+            "no IPv4 address was found for " + parts.host + " (" + ::gai_strerror(name.error) +
+            "); check the name and the name server, or write an IPv6 address in brackets";
     }
     return resolved;
 }
