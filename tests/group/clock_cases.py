@@ -85,3 +85,18 @@ def a_restore_to_a_time_before_the_archive_names_the_wrong_clock(lab):
     for value, offset in (1, 0), (2, TO_1970), (3, 0):
         lab.wrong_clock(offset), commit(lab, 'a', value)
     assert 'clock was wrong' in str(lab.must('restore', 'archive', 'out.db', '--to-time', '1h ago')['remarks'])
+
+
+@case
+def a_program_that_enters_another_time_namespace_keeps_the_lease(lab):
+    """As after a restore by CRIU."""
+    if subprocess.run(['unshare', '--time', 'true']).returncode:
+        raise Skipped('it needs time namespaces')
+    create('a/x.db'), lab.cluster('abw', *AUTOMATIC), eventually(lambda: lab.must('status', 'b')['failover'])
+    ahead = lab.spawn(['unshare', '--time', '--boottime', '600', '--fork', 'sh', '-c', 'echo; exec sleep 99'], 'ahead.log', stdout=subprocess.PIPE)
+    ahead.stdout.readline(), subprocess.run([sys.executable, '-c', f"""if 1:
+        import ctypes, os, sqlite3
+        (loader := sqlite3.connect(':memory:')).enable_load_extension(True), loader.load_extension('{lab.build}/tanist.so')
+        (db := sqlite3.connect('{lab.leader()}/x.db', isolation_level=None)).execute('INSERT INTO t VALUES(1)')
+        assert ctypes.CDLL(None).setns(os.open('/proc/{ahead.pid}/ns/time_for_children', os.O_RDONLY), 0) == 0
+        db.execute('INSERT INTO t VALUES(2)')"""], check=True)
