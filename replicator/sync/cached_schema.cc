@@ -30,12 +30,14 @@ Result<StoredSchema> read_schema(uint32_t page_bytes, const DatabasePages& datab
 
 }  // namespace
 
-// The backup API gives each copy a low cookie. If the schema is the same, its readers may go on.
+// A lower cookie counts even with the same schema: later migrations lead to the former cookie
+// again, and an idle connection may know a still older schema.
 Result<bool> may_overlook_schema(uint32_t page_bytes, const DatabasePages& before,
                                  const DatabasePages& after) {
     const StoredSchema cached = TANIST_TRY(read_schema(page_bytes, before));
     const StoredSchema next = TANIST_TRY(read_schema(page_bytes, after));
-    return next.cookie <= cached.cookie && next.rows != cached.rows;
+    return next.cookie < cached.cookie ||
+           (next.cookie == cached.cookie && next.rows != cached.rows);
 }
 
 }  // namespace tanist

@@ -56,8 +56,16 @@ def a_reader_is_told_of_a_new_file_with_another_page_size(lab, node):
 @for_group_and_single
 def a_reader_goes_on_after_a_restore_with_the_same_schema(lab, node):
     assert not failure(pool := lab.connect('b/x.db'), 'SELECT * FROM t')
-    replace_with(lab, 'CREATE TABLE t(v); CREATE TABLE ballast(b); INSERT INTO t VALUES(2); PRAGMA schema_version=1')
+    replace_with(lab, 'CREATE TABLE t(v); CREATE TABLE ballast(b); INSERT INTO t VALUES(2); PRAGMA schema_version=2')
     eventually(lambda: pool.execute('SELECT v FROM t').fetchall() == [(2,)])
+
+
+@for_group_and_single
+def a_reader_is_stopped_if_only_the_number_of_its_schema_goes_back(lab, node):
+    assert not failure(pool := lab.connect('b/x.db'), 'SELECT * FROM t')
+    replace_with(lab, 'CREATE TABLE t(v); CREATE TABLE ballast(b); INSERT INTO t VALUES(2); PRAGMA schema_version=1')
+    shows('b/x.db', 2)
+    assert failure(pool, 'SELECT * FROM t') == MOVED
 
 
 @for_group_and_single
