@@ -22,15 +22,27 @@ constexpr char kNotDirect[] =
     "a function of Tanist that sets or waits was called during another statement; call it by a "
     "SELECT of its own";
 
-// If a reader cannot read the files of Tanist, the VFS opens its database as a plain one.
+// The VFS opens a database as a plain one before its set-up, and if a reader cannot read the files
+// of Tanist.
 Error why_not_ours(sqlite3* db) {
+    for (int index = 2; const char* schema = schema_name(db, index); ++index) {
+        if (with_database(db, schema, [](DatabaseFile&) {}))
+            return refused(std::string("the main database is not replicated; for an attached one, "
+                                       "use a pragma such as PRAGMA ") +
+                           schema + ".tanist_wait");
+    }
     const char* path = sqlite3_db_filename(db, "main");
-    if (path == nullptr || *path == 0 || sqlite3_db_readonly(db, "main") != 1)
-        return refused(kNotReplicated);
+    if (path == nullptr || *path == 0) return refused(kNotReplicated);
     const Layout layout(path);
     const std::optional<GroupFile> group = find_group(layout);
     const Result<NodeFile> node = read_node_file((group ? group->group : layout).node());
-    if (node || node.error().code == Errc::not_found) return refused(kNotReplicated);
+    const Result<bool> copy = node ? is_copy(layout, *node) : node.error();
+    if (!group && copy && !*copy)
+        return refused(
+            "this connection is older than the set-up, or uses another VFS; open the database "
+            "again");
+    if (node || node.error().code == Errc::not_found || sqlite3_db_readonly(db, "main") != 1)
+        return refused(kNotReplicated);
     return Error(node.error()).in("only the owner of the database may ask Tanist");
 }
 

@@ -373,10 +373,12 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
 
 Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured) {
     if (configured) TANIST_TRY(refuse_inner_groups(layout, *configured));
-    const Result<std::vector<std::string>> names =
-        list_files(layout, "", configured.value_or(Patterns()));
-    if (!names || names->empty()) return names ? ok_status() : names.error();
-    return refused(layout.root() + " holds " + names->front() +
+    auto names = TANIST_TRY(list_files(layout, "", configured.value_or(Patterns())));
+    // A reader that comes too early leaves an empty file.
+    std::erase_if(
+        names, [&](const std::string& name) { return is_missing_or_empty(layout.path_of(name)); });
+    if (names.empty()) return ok_status();
+    return refused(layout.root() + " holds " + names.front() +
                    "; choose an empty directory, make it a primary with tanist "
                    "init, or a replica with --replace");
 }

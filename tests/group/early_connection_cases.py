@@ -2,6 +2,7 @@
 import threading
 
 from groups import *
+from move_cases import complaint
 from sync_cases import A, B, set_up, start
 
 
@@ -112,3 +113,19 @@ def a_thread_takes_no_wal_for_a_connection_that_has_moved_to_another_thread(lab)
     with before_open_of_wal(lambda: late.execute('SELECT * FROM t').fetchall()):
         early.execute('SELECT * FROM t').fetchall()
     assert failure(late, 'INSERT INTO t VALUES(2)') == ROLLED_BACK
+
+
+@case
+def a_function_names_the_pragma_for_an_attached_database(lab):
+    create(A, 1), set_up(lab), (db := lab.connect('local.db')).execute(f"ATTACH '{B}' AS r")
+    assert 'PRAGMA r.tanist_wait' in complaint(db, "SELECT tanist_wait('1:1')")
+
+
+@case
+def a_function_tells_an_early_connection_to_open_its_database_again(lab):
+    assert 'older than the set-up' in complaint(early_and_late(lab)[0], 'SELECT tanist_role()')
+
+
+@case
+def the_empty_file_of_an_early_reader_stops_no_new_replica(lab):
+    create(A, 1), os.mkdir('b', 0o700), sqlite3.connect(B).close(), lab.cluster(), shows(B, 1)
