@@ -325,6 +325,16 @@ Json way_to_unreached_primary(const std::vector<Asked>& answering) {
     return {};
 }
 
+// Only the primary dials, and it may not reach an address at which this node reaches itself.
+Json way_to_be_reached(const MemberList& list, const Asked& self, const Asked& other) {
+    const Result<Member> own = find_member(list.nodes, self.name);
+    if (!other.said.open || !own || std::ranges::count(other.said.unconnected, own->endpoint) == 0)
+        return {};
+    return way(other.name + " is the primary, and does not reach this node at " + own->endpoint +
+                   "; if that lasts, open that port, or give another address",
+               other, "members move", " " + shell_word(self.name) + " ADDRESS");
+}
+
 Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
                          const Asked& self) {
     const Json& failover = at(status, "failover");
@@ -373,6 +383,9 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
             return repeat;
         if (Json tell = way_to_get_address(keys, self, listens, node); tell.is_object())
             return tell;
+        const bool reaches_itself = !misplaced && !listens.empty();
+        if (Json dial = way_to_be_reached(keys, self, node); dial.is_object() && reaches_itself)
+            return dial;
         if (node.said.role == "fenced" && !node.said.votes && !node.said.superseded &&
             node.said.log_end >= best_of(answering)->said.log_end)
             return way(node.said.suspect ? "start the replicas, or to set their commits aside"

@@ -89,6 +89,8 @@ class Handover {
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_being_elected_again() const;
     Status check_own_role() const;
+    Result<std::string> check_links(PendingCommand& begun, const Member& target,
+                                    const PolledStatus& said);
     Status check_successor(PendingCommand& begun, const Member& target);
     bool is_done() const;
     void await_successor();

@@ -335,7 +335,7 @@ void Node::answer_status_asks() {
         status["lacks_command"] = archive.command.empty();
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
         status["stock_connections"] = role_.stock_connections().warning();
-        status["unreached_primary"] = primary_probe_.unreached();
+        status["reaches"] = probes_.results();
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())
@@ -453,8 +453,7 @@ void Node::wait_finished(int wake_fd) {
         check_given_path();
         check_witness_is_empty();
         role_.stock_connections().maintain(layout_, control_, role());
-        // Voters dial each other all the time.
-        primary_probe_.maintain(layout_, role() == Role::replica && !epoch_guard_.votes());
+        role() == Role::replica ? probes_.maintain(layout_, endpoints_) : probes_.forget();
         // An engine that stands in may lack the service's settings.
         if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);
     }

@@ -17,7 +17,7 @@
 
 #include "replicator/node/admin_commands.h"
 #include "replicator/node/handover.h"
-#include "replicator/node/role/primary_probe.h"
+#include "replicator/node/role/member_probes.h"
 #include "replicator/peer/local/ship_lock.h"
 
 namespace tanist {
@@ -130,7 +130,7 @@ class Node final : RoleHost {
     Handover handover_{site_, role_, change_, elections_};
     bool owes_rule_ = true;          // of the node thread
     bool owes_service_note_ = true;  // the same
-    PrimaryProbe primary_probe_;
+    MemberProbes probes_;
     RateLimit repeats_{2s};  // of the node thread
     std::atomic<bool> stopping_{false};
     std::thread thread_;  // the node thread

@@ -35,7 +35,6 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
                 kPollAgain};
     }
     if (!member.unready.empty()) return {"cannot take over: " + member.unready, kPollAgain};
-    if (std::string why = why_primary_is_unreached(member); !why.empty()) return {why, kPollAgain};
     // The successor signs its list anew, which would undo every change that it has missed.
     if (member.list != std::pair(list.epoch, list.version))
         return {"lacks the newest member list; it is told soon", kPollAgain};
@@ -80,6 +79,34 @@ std::vector<Member> absent_replicas(const Control& control, std::vector<Member> 
     return members;
 }
 
+// This node, and the members that work with it just now.
+std::vector<Member> running_members(const Site& site, Elections& elections) {
+    const std::vector<NodeKey> silent = elections.host()->view().unanswering_voters;
+    std::vector<Member> members = elections.other_members();
+    std::erase_if(members, [&](const Member& member) {
+        if (member.witness)
+            return elections.manual() || std::ranges::count(silent, member.key) != 0;
+        return site.control.peer_at(member.endpoint).value_or(PeerReport{}).state !=
+               PeerState::streaming;
+    });
+    members.insert(members.begin(), read_own_address(site.layout).value_or(Member{}));
+    return members;
+}
+
+// Whether the successor would lack replicas or votes without `missed`. It is among `running`.
+bool are_needed(const std::vector<Member>& missed, const std::vector<Member>& running,
+                const PolledStatus& successor, const failover::Config& config) {
+    const auto data = [](const std::vector<Member>& members) {
+        return static_cast<uint32_t>(std::ranges::count(members, false, &Member::witness));
+    };
+    const uint32_t by_ack =
+        successor.ack.waits() ? replicas_needed(successor.ack, k_max(config)) : 0;
+    const uint32_t needed = std::max({by_ack, successor.needed, 1u});
+    if (data(missed) != 0 && data(running) - 1 - data(missed) < needed) return true;
+    const size_t votes = running.size() - missed.size() + (config.authority() != nullptr);
+    return !config.manual() && 2 * votes <= config.members.size();
+}
+
 }  // namespace
 
 Status Handover::check_own_role() const {
@@ -94,6 +121,22 @@ Status Handover::check_own_role() const {
             site_.layout.argument());
     return refused(name + " takes no writes just now; see: tanist status " +
                    site_.layout.argument());
+}
+
+// Returns a warning, or "". A link to this machine itself is not awaited.
+Result<std::string> Handover::check_links(PendingCommand& begun, const Member& target,
+                                          const PolledStatus& said) {
+    const std::vector<Member> running = running_members(site_, elections_);
+    const std::string& own = running.front().endpoint;
+    if (said.reaches.is_object() && !is_local_endpoint(own) && !said.reaches.contains(own))
+        return begun.not_yet(target.name + " has not tried this node's address yet");
+    const std::vector<Member> missed = unreached_by(said, running);
+    if (missed.empty()) return std::string();
+    const std::string why = target.name + " " + say_unreached(missed) + "; " +
+                            remedy_for_unreached(site_.layout, missed.front());
+    if (are_needed(missed, running, said, elections_.host()->list().config))
+        return begun.not_yet(why);
+    return why;
 }
 
 // The engine's report may be old, so the member is asked, too.
@@ -133,6 +176,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     const auto warn = [&](const std::string& more) {
         warning += (warning.empty() ? "" : "; also, ") + more;
     };
+    if (const std::string why = TANIST_TRY(check_links(begun, target, said)); !why.empty())
+        warn(why);
     if (waived_rule(site_.control, boot_now())) {
         warn("the degrade ends with this node's role; if commits fail on " + target.name +
              ", run `tanist degrade` there");
@@ -161,7 +206,8 @@ Status Handover::begin_switchover(PendingCommand& begun) {
         return begun.not_yet("the members or their keys have changed a moment ago");
     const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());
     Result<Member> found = elections_.successor(asked.to, [&](const PolledStatus& said) {
-        return why_not_yet(said, begun.before, elections_.list()).first.empty();
+        return why_not_yet(said, begun.before, elections_.list()).first.empty() &&
+               unreached_by(said, running_members(site_, elections_)).empty();
     });
     const auto refuse_for_absent = [&](const std::string& why) {
         for (const auto& said : poll_status(site_.layout, site_.settings, absent, kPollPatience)) {

@@ -142,6 +142,34 @@ Result<failover::Config> Elections::with_new_voter(const failover::Config& now,
 
 // -- founding
 
+// If the founder got too few votes, another member would take the role from a working primary.
+// A witness probes nothing, so it makes up only for a replica that may not lead, and only if
+// another replica shows that the port is open.
+static Status check_founder_is_reached(const MemberList& list, const std::string& own,
+                                       const std::vector<Member>& members,
+                                       std::span<const PolledStatus> answers) {
+    if (is_local_endpoint(own)) return ok_status();
+    Status missed = ok_status();
+    size_t reaching = 1, unknown = 0;
+    bool has_rival = false;
+    for (size_t i = 0; i < members.size(); ++i) {
+        const Json& reaches = at(answers[i].reaches, own.c_str());
+        reaching += reaches == true;
+        unknown += answers[i].reaches.is_null();
+        if (reaches == true || answers[i].reaches.is_null()) continue;
+        has_rival |= list.may_lead(members[i].key) && !members[i].nofailover;
+        if (reaches == false)
+            missed = refused(members[i].name + " does not reach this node at " + own +
+                             "; open that port, or correct `advertise`");
+        if (missed)
+            missed = Error{Errc::unreachable,
+                           members[i].name + " has not tried this node's address yet"};
+    }
+    return 2 * (reaching + (has_rival || reaching == 1 ? 0 : unknown)) > members.size() + 1
+               ? ok_status()
+               : missed;
+}
+
 Status Elections::found() {
     const std::vector<std::string>& own = site_.host.endpoints();
     if (own.empty()) return refused("failover = \"automatic\" needs a tanistd with --listen");
@@ -164,12 +192,15 @@ Status Elections::found() {
     const auto config = TANIST_TRY(found_voters(list_, role_.file().group, site_.settings));
     if (!config.votes(self_))
         return Error{Errc::busy, "the member list lacks this node's address or key"};
-    for (const PolledStatus& said :
-         poll_status(site_.layout, site_.settings, members, kPollPatience)) {
-        if (said.cannot_vote.empty()) continue;
-        founds_after_ = boot_now() + kFoundAgainAfter;
-        return refused(said.endpoint + " could not store its vote: " + said.cannot_vote);
+    const auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);
+    Status ready =
+        check_founder_is_reached(list_, list_.node_of(self_)->endpoint, members, answers);
+    for (const PolledStatus& said : answers) {
+        if (!said.cannot_vote.empty())
+            ready = refused(said.endpoint + " could not store its vote: " + said.cannot_vote);
     }
+    if (!ready) founds_after_ = boot_now() + kFoundAgainAfter;
+    TANIST_TRY(ready);
     TANIST_TRY(adopt(config, self_));
     own_ = config.id;
     return ok_status();

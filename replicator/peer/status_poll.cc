@@ -4,6 +4,7 @@
 #include <array>
 
 #include "replicator/base/text/json_text.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/address/endpoint_probe.h"
@@ -133,6 +134,20 @@ std::optional<Nanos> read_heard_open(const Json& json) {
     return std::chrono::duration_cast<Nanos>(age);
 }
 
+void read_links(const Json& json, PolledStatus& into) {
+    const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
+    for (const Json& member : at(json, "members")) {
+        if (text(member, "state") == state) into.sessions.push_back(text(member, "name"));
+        if (text(member, "state") == "primary") into.primary_key = text(member, "key");
+    }
+    for (const Json& replica : at(json, "replicas")) {
+        if (text(replica, "state") == "connecting" &&
+            real(replica, "heard_seconds_ago").value_or(1e9) > 3)
+            into.unconnected.push_back(text(replica, "endpoint"));
+    }
+    into.reaches = at(json, "reaches");
+}
+
 void read_failover(const Json& failover, PolledStatus& into) {
     into.elected = Epoch(number(failover, "epoch"));
     into.holder = text(at(failover, "holder"), "key");
@@ -218,18 +233,13 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.may_be_removed = into.role == "replica" && (at(json, "problems").contains("removed") ||
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
-    into.unreached_primary = text(json, "unreached_primary");
     into.stock_connections = text(json, "stock_connections");
     read_archive(json, into);
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.cannot_vote = text(json, "cannot_vote");
     into.forgot_voters = flag(json, "forgot_voters");
     into.database = text(json, "database");
-    const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
-    for (const Json& member : at(json, "members")) {
-        if (text(member, "state") == state) into.sessions.push_back(text(member, "name"));
-        if (text(member, "state") == "primary") into.primary_key = text(member, "key");
-    }
+    read_links(json, into);
     const Json& rule = at(json, "commit_rule");
     into.unmet = text(rule, "unmet");
     const bool fails = text(rule, "on_timeout") != "degrade";
@@ -297,11 +307,24 @@ Status check_asked(std::span<const PolledStatus> answers) {
 }
 
 // A primary may live if it has no address, or if it runs and does not admit this node.
-std::string why_primary_is_unreached(const PolledStatus& said) {
-    if (said.unreached_primary.empty()) return "";
-    return "does not reach this primary at " + said.unreached_primary +
-           ", so this node could not follow it; open that port, or set `advertise` here to an "
-           "address that works there";
+std::vector<Member> unreached_by(const PolledStatus& said, std::vector<Member> members) {
+    std::erase_if(members, [&](const Member& member) {
+        return at(said.reaches, member.endpoint.c_str()) != false;
+    });
+    return members;
+}
+
+std::string say_unreached(const std::vector<Member>& members) {
+    std::string words = "does not reach";
+    for (const Member& member : members)
+        words +=
+            (&member == &members.front() ? " " : ", ") + member.name + " at " + member.endpoint;
+    return words + ", and a change of the primary needs that link";
+}
+
+std::string remedy_for_unreached(const Layout& layout, const Member& member) {
+    return "open that port, or give an address that all members reach: tanist members move " +
+           layout.argument() + " " + shell_word(member.name) + " ADDRESS";
 }
 
 bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> answers) {

@@ -49,27 +49,28 @@ struct PolledStatus {
     // A replica that was removed, or has heard no primary since its start.
     bool may_be_removed = false;
     std::string database;
-    std::vector<std::string> sessions;  // names of the members with which it exchanges records
-    std::string primary_key;            // hex, by its member list
+    std::vector<std::string> sessions;     // names of the members with which it exchanges records
+    std::vector<std::string> unconnected;  // endpoints that a primary dials in vain
+    std::string primary_key;               // hex, by its member list
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
     std::string members;              // digest of the names, keys and rights in that list
     std::string differs;              // its problem of that kind; "": none
     std::string engine_problem;       // likewise
     std::string unready;              // why a replica might fail to take over just now
-    std::string unreached_primary;    // the primary's address, if it does not answer this replica
-    std::string stock_connections;    // a replica's warning of programs that may stay read-only
-    std::string unmet;                // the rule at which its commits fail; "": none
-    AckRule ack;                      // at which they would fail after a promotion
-    uint32_t needed = 0;              // replicas, by the connections of the last primary
-    bool lacks_archive = false;       // a replica says that it would archive nothing as the primary
-    bool lacks_store = false;         // the same, apart from its archive_command
-    bool lacks_command = false;       // it has no archive_command
-    bool lacks_max_lag = false;       // likewise
-    std::string archive_problem;      // as its status has it
-    Lsn log_first;                    // the first record that its log has, or will get
-    std::string cannot_vote;          // why it could not store a vote just now
-    bool forgot_voters = false;       // see Layout::forgot_voters()
+    Json reaches;  // a replica's MemberProbes::results(); null: it is of an earlier version
+    std::string stock_connections;  // a replica's warning of programs that may stay read-only
+    std::string unmet;              // the rule at which its commits fail; "": none
+    AckRule ack;                    // at which they would fail after a promotion
+    uint32_t needed = 0;            // replicas, by the connections of the last primary
+    bool lacks_archive = false;     // a replica says that it would archive nothing as the primary
+    bool lacks_store = false;       // the same, apart from its archive_command
+    bool lacks_command = false;     // it has no archive_command
+    bool lacks_max_lag = false;     // likewise
+    std::string archive_problem;    // as its status has it
+    Lsn log_first;                  // the first record that its log has, or will get
+    std::string cannot_vote;        // why it could not store a vote just now
+    bool forgot_voters = false;     // see Layout::forgot_voters()
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;                // epoch of the newest token that the node knows
@@ -97,8 +98,10 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into);
 std::string what_successor_lacks(const Json& status, const std::string& name,
                                  const PolledStatus& said);
 
-// Why the primary could not follow this replica after a switchover, with the remedy. "": it could.
-std::string why_primary_is_unreached(const PolledStatus& said);
+// Those of `members` that the replica has probed in vain.
+std::vector<Member> unreached_by(const PolledStatus& said, std::vector<Member> members);
+std::string say_unreached(const std::vector<Member>& members);  // follows that replica's name
+std::string remedy_for_unreached(const Layout& layout, const Member& member);
 
 // A node that is down at its removal is never told, and takes its primary for lost. True: the
 // primary of `list` may live, and none of the `answers` has heard from it that it is a member.

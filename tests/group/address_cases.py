@@ -103,7 +103,7 @@ def no_role_is_handed_to_a_replica_that_does_not_reach_its_primary(lab):
     create('a/x.db'), lab.cluster(ack='durable:1'), lab.kill('a')
     with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=lab.endpoint('z')):
         lab.start('a'), lab.streams('a')
-    eventually(lambda: 'does not reach this primary' in str(lab.tanist('doctor', 'a')))
+    eventually(lambda: 'does not reach' in str(lab.tanist('doctor', 'a')))
     lab.stop('a'), lab.start('a'), eventually(lambda: not failure(lab.connect('a/x.db'), 'INSERT INTO t VALUES(1)'))
     lab.must('switchover', 'a', '--to', lab.endpoint('b'))
 

@@ -374,3 +374,13 @@ def the_doctor_warns_if_two_groups_share_an_archive(lab):
     for node in 'ac':
         os.makedirs(node, exist_ok=True), create(node + '/x.db'), lab.cluster(node, archive=os.path.abspath('shared')), lab.wait_archived(node)
     assert 'another database uses this archive' in str(lab.tanist('doctor', 'a'))
+
+
+@case
+def the_file_that_a_move_leaves_is_sound_if_its_views_just_fill_a_page(lab):
+    lab.cluster('a'), lab.cluster('c')
+    for tables in range(1, 12):
+        run(path := f'a/{tables}.db', 'PRAGMA page_size=512; PRAGMA journal_mode=WAL;' + ''.join(f'CREATE TABLE t{n}(v);' for n in range(tables)))
+        lab.must('move', path, '--to', 'c')
+        with stock(path) as db:
+            assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "replicator/os/layout.h"
+#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 
@@ -43,6 +44,10 @@ void find_mark(const Layout& layout, Findings& findings);
 // file_findings.cc: warnings from the headers of files. Requires: this process has no connection
 // to them, because a close would release its locks.
 void find_files(const Layout& layout, Findings& findings);
+// link_findings.cc. `answers`: of the members of this primary.
+void find_links(const Layout& layout, const Json& status, std::vector<PolledStatus> answers,
+                Findings& findings);
+void find_own_address(const Layout& layout, const Json& status, Findings& findings);
 // place_findings.cc: file system, directory, disk space.
 void find_place(const Layout& layout, Findings& findings);
 // process_findings.cc: which programs have the database open, and whether their writes are

@@ -337,8 +337,6 @@ void find_successor(const Json& status, const PolledStatus& said, Findings& find
         if (!flag(member, "may_lead")) continue;
         const std::string lacks = what_successor_lacks(status, text(member, "name"), said);
         if (!lacks.empty()) findings.warns("successor", lacks, "");
-        if (const std::string why = why_primary_is_unreached(said); !why.empty())
-            findings.warns("successor", text(member, "name") + " " + why, "");
     }
 }
 
@@ -364,7 +362,10 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                            " --listen tcp://127.0.0.1:7401, then: tanist members add " +
                            layout.argument() + " tcp://127.0.0.1:7401");
     }
-    for (const PolledStatus& said : poll_status(layout, Settings{}, replicas, kPollPatience)) {
+    const std::vector<PolledStatus> answers =
+        poll_status(layout, Settings{}, replicas, kPollPatience);
+    find_links(layout, status, answers, findings);
+    for (const PolledStatus& said : answers) {
         const std::string& endpoint = said.endpoint;
         if (const std::string why = why_refused_by(status, endpoint);
             said.reached && !why.empty()) {
@@ -397,23 +398,11 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
         } else if (const std::string lookup = resolve(endpoint).failure; !lookup.empty()) {
             findings.fails("replicas", lookup, "");
         } else {
-            findings.fails(
-                "replicas", why_unreached(said),
-                "start it, or: tanist members remove " + layout.argument() + " " + endpoint);
+            findings.fails("replicas", why_unreached(said),
+                           "start it, open its port, or correct its address by `members move`; if "
+                           "it is gone: tanist members remove " +
+                               layout.argument() + " " + endpoint);
         }
-    }
-}
-
-// The voters keep a listed address as long as it answers.
-void find_own_address(const Layout& layout, const Json& status, Findings& findings) {
-    const std::string own = text(status, "endpoint");
-    for (const Json& voter : at(at(status, "failover"), "voters")) {
-        if (!flag(voter, "self") || own.empty() || text(voter, "endpoint") == own) continue;
-        findings.warns(
-            "address",
-            "this node advertises " + own + ", and the voters dial " + text(voter, "endpoint"),
-            "unless that is meant, run on the primary: tanist members move " + layout.argument() +
-                " " + shell_word(text(voter, "name")) + " " + shell_word(own));
     }
 }
 
