@@ -117,6 +117,7 @@ class Archiver {
     uint64_t whole_base_ = 0;  // the id of the last base that was found not to be torn
     Lsn awaited_;  // replica: its primary should have archived this record at `awaited_by_`
     Instant awaited_by_;
+    bool has_written_ = false;  // replica: its last write to the archive has worked
 
     mutable std::mutex mutex_;  // guards the members below
     std::condition_variable changed_;

@@ -111,7 +111,11 @@ Status Archiver::assist_primary(const Survey& found) {
     }
     const bool makes = found.latest && schedule_.step(found, Nanos(0), utc_now(), boot_now()) ==
                                            BaseSchedule::Verdict::make;
-    return makes ? make_base() : ok_status();
+    // Only a write shows that this node could archive after a failover.
+    if (!found.latest || (has_written_ && !makes)) return ok_status();
+    const Status written = makes ? make_base() : history_.check_writable();
+    has_written_ = written.ok();
+    return written;
 }
 
 // Removing the hashes accepts the offer.

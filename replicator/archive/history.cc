@@ -186,6 +186,14 @@ Result<Origin> HistoryFolder::read_origin() const {
 }
 
 // Never encrypted: an archive can be listed without its key.
+// Credentials may allow no removal. The object then stays, and the next check replaces it.
+Status HistoryFolder::check_writable() const {
+    const std::string name = to_string(group_) + "/part/writable";
+    TANIST_TRY(store_->put(name, view_of("\n")));
+    static_cast<void>(store_->remove(name));
+    return ok_status();
+}
+
 Status HistoryFolder::write_origin(const Origin& origin) const {
     Bytes content;
     ByteWriter out(content);

@@ -80,6 +80,7 @@ class HistoryFolder {
     Status write_part(const std::string& name, PartBuilder& part, const Retry& retry = {}) const;
     Result<Origin> read_origin() const;
     Status write_origin(const Origin& origin) const;
+    Status check_writable() const;  // writes and removes a small object
     Status remove(const std::string& name) const;
     // Removes the name first, so that a listed file stays complete.
     Status remove(const ArchivedFile& file) const;

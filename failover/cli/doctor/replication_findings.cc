@@ -1,3 +1,5 @@
+#include <future>
+
 #include <algorithm>
 #include <cmath>
 
@@ -12,6 +14,7 @@
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/peer/status_poll.h"
 #include "replicator/status/advice.h"
@@ -148,6 +151,7 @@ void find_authority(const Layout& layout, const Json& status, GroupId group, Fin
 }
 
 constexpr int kBasesMissed = 2;
+constexpr Nanos kArchiveAnswersWithin = 10s;
 
 Status find_conflict(const Layout& layout, const HistoryFolder& history, Findings& findings) {
     const std::vector<HistoryFolder> histories = TANIST_TRY(history.siblings());
@@ -279,6 +283,27 @@ void find_archive(const Json& archive, Findings& findings) {
 }
 
 // The members, and the replicas that only the settings or the engine name.
+// The replica's daemon needs many minutes to tell a wrong archive from a slow primary.
+void find_successors_archive(const Layout& layout, GroupId group, Findings& findings) {
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    if (!settings || !settings->archive.location || group.is_zero()) return;
+    const Location location = settings->archive.location_for(layout.db);
+    Event stop;
+    const std::unique_ptr<Store> store = open_store(location, stop.fd());
+    auto read = std::async(std::launch::async, [&] {
+        return HistoryFolder(*store, location, group, {}).read_origin();
+    });
+    if (read.wait_for(kArchiveAnswersWithin) != std::future_status::ready) stop.signal();
+    const Result<Origin> origin = read.get();
+    if (origin)
+        return findings.passes("archive", to_string(location) + " has this cluster's history");
+    if (origin.error().code != Errc::not_found && origin.error().code != Errc::corrupt)
+        return findings.warns("archive", "it was not checked: " + origin.error().message, "");
+    findings.warns("archive",
+                   "this node does not find the cluster's history: " + origin.error().message,
+                   "mount its disk, and give all nodes the same archive");
+}
+
 std::vector<Member> replicas_of(const Layout& layout, const Json& status, Findings& findings) {
     const Result<std::vector<Member>> members = read_other_members(layout);
     if (!members)
@@ -497,6 +522,7 @@ void find_replication(const Layout& layout, Findings& findings) {
         find_archive(at(status, "archive"), findings);
         find_restore(layout, node->group, last, findings);
     }
+    if (node->role == Role::replica) find_successors_archive(layout, node->group, findings);
     find_authority(layout, status, node->group, findings);
     find_other_problems(at(status, "problems"), findings);
 }
