@@ -74,16 +74,18 @@ VoteKind Candidate::automatic_kind() const {
 Nanos Candidate::rank_delay() const {
     const CandidateRank own{log_.end.position, me()->priority, self()};
     int rank = 0;
+    bool has_rival = false;
     for (const Member& member : config_.members) {
         const bool silent = voter_.token() && voter_.token()->leader() == member.node;
         if (member.node == own.node || silent || !member.may_lead()) continue;
+        has_rival = true;
         const auto seen = ends_.find(member.node);
         const bool known =
             seen != ends_.end() && now_ < seen->second.at + kVoteRounds * timing_.round;
         const CandidateRank other{known ? seen->second.end : own.end, member.priority, member.node};
         rank += other.goes_before(own) ? 1 : 0;
     }
-    return rank * timing_.round + (log_.differs ? timing_.lease : Nanos(0));
+    return rank * timing_.round + (log_.campaigns_last && has_rival ? timing_.lease : Nanos(0));
 }
 
 void Candidate::on_tick() {

@@ -18,8 +18,8 @@ struct LogState {
     // False while an error prevents a primary from writing or syncing its log. Slowness does not
     // count.
     bool writable = true;
-    // The database differed from the leader's. Either may be damaged, so this node campaigns last.
-    bool differs = false;
+    // The database differed from the leader's, or the application could not open it.
+    bool campaigns_last = false;
     // The WAL, or the files of a group, may have commits after `end`. False is only the result of
     // the last look: while writers run, it proves nothing.
     bool lacks_commits = false;

@@ -546,6 +546,7 @@ Result<Member> Elections::successor(const std::string& name, const IsReady& is_r
         ranked.insert({{member.priority, report->applied}, member});
     }
     Result<Member> later = refused("no replica that may lead follows just now");
+    std::optional<Member> unfit;
     const Json verified = TANIST_TRY(verified_json(site_.layout, site_.control));
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
@@ -560,9 +561,10 @@ Result<Member> Elections::successor(const std::string& name, const IsReady& is_r
             continue;
         }
         if (is_ready(said)) return member;
-        if (!later) later = member;
+        if (!said.unfit.empty() && !unfit) unfit = member;
+        if (said.unfit.empty() && !later) later = member;
     }
-    return later;
+    return later || !unfit ? later : *unfit;
 }
 
 }  // namespace tanist

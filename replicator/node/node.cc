@@ -22,6 +22,7 @@
 #include "replicator/peer/local/log_options.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/replica/outside_writes.h"
+#include "replicator/status/settings_in_force.h"
 #include "replicator/status/silence.h"
 #include "replicator/status/status.h"
 #include "replicator/wire/limits/heap_guard.h"
@@ -333,6 +334,8 @@ void Node::answer_status_asks() {
         status["lacks_archive"] = !archive.location && archive.command.empty();
         status["lacks_store"] = !archive.location;
         status["lacks_command"] = archive.command.empty();
+        status["lacks_on_promote"] = options_.settings.hooks.on_promote.empty();
+        status["lacks_encryption"] = !options_.settings.encrypt_at_rest;
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
         status["stock_connections"] = role_.stock_connections().warning();
         status["reaches"] = probes_.results();
@@ -340,6 +343,7 @@ void Node::answer_status_asks() {
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())
             status["unready"] = why;
+        status["unfit"] = why_next_open_fails(layout_);
     }
     if (const Status files = check_voter_files(layout_); !files)
         status["cannot_vote"] = files.error().message;
@@ -446,6 +450,7 @@ void Node::wait_finished(int wake_fd) {
     std::string reason;
     const Nanos keep = std::max(options_.settings.keep_removed, options_.settings.apply_delay);
     RateLimit deletions{std::min<Nanos>(keep, 10s)};
+    RateLimit fitness_checks{2s};
     while (!wait_readable(wake_fd, 500ms)) {
         report_long_sync(control_, layout_);
         if (finished(&reason)) return;
@@ -454,6 +459,8 @@ void Node::wait_finished(int wake_fd) {
         check_witness_is_empty();
         role_.stock_connections().maintain(layout_, control_, role());
         role() == Role::replica ? probes_.maintain(layout_, endpoints_) : probes_.forget();
+        if (epoch_guard_.votes() && role() == Role::replica && fitness_checks.allows(boot_now()))
+            role_.campaign_last(!why_next_open_fails(layout_).empty());
         // An engine that stands in may lack the service's settings.
         if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);
     }

@@ -164,6 +164,9 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
+    // A stop chooses such a member only if it has no other, so the voters would elect it anyway.
+    if (!said.unfit.empty() && (elections_.manual() || !is_leaving()))
+        return refused(target.name + " cannot take over: " + said.unfit);
     if (is_untold(TANIST_TRY(verified_json(site_.layout, site_.control)), target.endpoint)) {
         return refused(
             target.name +
@@ -172,7 +175,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
             "resync; if it is this node, mend any disk problem in its status, and remove " +
             site_.layout.verified());
     }
-    std::string warning = what_successor_lacks(status_document(site_.layout), target.name, said);
+    std::string warning =
+        what_successor_lacks(status_document(site_.layout), site_.settings, target.name, said);
     const auto warn = [&](const std::string& more) {
         warning += (warning.empty() ? "" : "; also, ") + more;
     };
@@ -207,7 +211,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());
     Result<Member> found = elections_.successor(asked.to, [&](const PolledStatus& said) {
         return why_not_yet(said, begun.before, elections_.list()).first.empty() &&
-               unreached_by(said, running_members(site_, elections_)).empty();
+               said.unfit.empty() && unreached_by(said, running_members(site_, elections_)).empty();
     });
     const auto refuse_for_absent = [&](const std::string& why) {
         for (const auto& said : poll_status(site_.layout, site_.settings, absent, kPollPatience)) {

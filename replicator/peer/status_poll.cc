@@ -233,9 +233,13 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.may_be_removed = into.role == "replica" && (at(json, "problems").contains("removed") ||
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
+    into.unfit = text(json, "unfit");
     into.stock_connections = text(json, "stock_connections");
     read_archive(json, into);
     into.lacks_max_lag = flag(json, "lacks_max_lag");
+    into.lacks_on_promote = flag(json, "lacks_on_promote");
+    into.lacks_encryption = flag(json, "lacks_encryption");
+    into.problems = at(json, "problems");
     into.cannot_vote = text(json, "cannot_vote");
     into.forgot_voters = flag(json, "forgot_voters");
     into.database = text(json, "database");
@@ -253,8 +257,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     if (into.votes) read_failover(failover, into);
 }
 
-std::string what_successor_lacks(const Json& status, const std::string& name,
-                                 const PolledStatus& said) {
+std::string what_successor_lacks(const Json& status, const Settings& settings,
+                                 const std::string& name, const PolledStatus& said) {
     PolledStatus own;
     read_status(json_line(status), Epoch{}, own);
     std::string lacks;
@@ -273,6 +277,16 @@ std::string what_successor_lacks(const Json& status, const std::string& name,
     const std::string max_lag = text(at(status, "commit_rule"), "max_lag");
     if (said.lacks_max_lag && !max_lag.empty() && max_lag != to_string(LagBound{}))
         add(" has no max_lag, so its replicas may lag without a bound; give it this node's");
+    if (said.lacks_on_promote && !settings.hooks.on_promote.empty())
+        add(" has no on_promote, so no hook runs when it leads; give it this node's hooks");
+    if (said.lacks_encryption && settings.encrypt_at_rest)
+        add(" has no encrypt_at_rest, so its log is plain; give it this node's setting");
+    for (const char* kind : {"failover", "settings", "encryption", "directory"}) {
+        // A problem of the whole cluster is in this node's status, too.
+        if (!text(said.problems, kind).empty() && !at(status, "problems").contains(kind))
+            add(" has a problem: " + text(said.problems, kind));
+    }
+    if (!said.cannot_vote.empty()) add(" cannot store a vote: " + said.cannot_vote);
     const Json& archive = at(status, "archive");
     const bool has_command =
         archive.is_object() && (flag(archive, "has_command") || !archive.contains("base"));

@@ -58,6 +58,7 @@ struct PolledStatus {
     std::string differs;              // its problem of that kind; "": none
     std::string engine_problem;       // likewise
     std::string unready;              // why a replica might fail to take over just now
+    std::string unfit;                // why programs could not open or write its database
     Json reaches;  // a replica's MemberProbes::results(); null: it is of an earlier version
     std::string stock_connections;  // a replica's warning of programs that may stay read-only
     std::string unmet;              // the rule at which its commits fail; "": none
@@ -67,10 +68,13 @@ struct PolledStatus {
     bool lacks_store = false;       // the same, apart from its archive_command
     bool lacks_command = false;     // it has no archive_command
     bool lacks_max_lag = false;     // likewise
-    std::string archive_problem;    // as its status has it
-    Lsn log_first;                  // the first record that its log has, or will get
-    std::string cannot_vote;        // why it could not store a vote just now
-    bool forgot_voters = false;     // see Layout::forgot_voters()
+    bool lacks_on_promote = false;
+    bool lacks_encryption = false;
+    Json problems;                // by kind
+    std::string archive_problem;  // as its status has it
+    Lsn log_first;                // the first record that its log has, or will get
+    std::string cannot_vote;      // why it could not store a vote just now
+    bool forgot_voters = false;   // see Layout::forgot_voters()
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;                // epoch of the newest token that the node knows
@@ -95,8 +99,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into);
 
 // What the primary with this `status` does and the replica `name` would not do, with the remedy.
 // "": nothing is known.
-std::string what_successor_lacks(const Json& status, const std::string& name,
-                                 const PolledStatus& said);
+std::string what_successor_lacks(const Json& status, const Settings& settings,
+                                 const std::string& name, const PolledStatus& said);
 
 // Those of `members` that the replica has probed in vain.
 std::vector<Member> unreached_by(const PolledStatus& said, std::vector<Member> members);

@@ -259,7 +259,7 @@ failover::LogState Replica::log_state() const {
     const ReplicaShared& shared = state_->shared;
     failover::LogState log;
     log.whole = shared.whole.load() && !shared.installing.load() && !shared.held.load();
-    log.differs = shared.differs.load();
+    log.campaigns_last = shared.differs.load();
     if (!shared.log_is_open.load(std::memory_order_acquire)) return log;
     const Lsn durable{shared.durable_lsn.load()};
     log.applied = Lsn(shared.control->applied_lsn.load());

@@ -2,6 +2,7 @@
 
 #include <system_error>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/status/advice.h"
 
@@ -29,15 +30,29 @@ std::string why_archive_rule_is_old(const Control& control, const Layout& layout
            "; " + restart_advice(control, layout);
 }
 
-std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
-    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (!runs) return "";
+std::string why_next_open_fails(const Layout& layout) {
     const Result<Settings> wanted = read_settings(layout.settings());
     const Status valid = wanted ? check_commit_mode(layout, wanted->commit) : wanted.error();
     // Other errors may pass, as a lack of descriptors does.
     if (!valid && (valid.error().code == Errc::invalid || valid.error().code == Errc::refused ||
                    is_denied(valid.error())))
         return "the next start or open will fail: " + valid.error().message;
+    // A running daemon writes through its old descriptors.
+    for (const char* suffix : {"", "-wal", "-shm"}) {
+        const Result<FileStat> file = stat_path(layout.db + suffix);
+        if (file && file->owner != 0 && (file->mode & 0200) == 0)
+            return "the next start or open cannot write, because a file is read-only; run: chmod "
+                   "u+w " +
+                   shell_word(layout.db + suffix);
+    }
+    return "";
+}
+
+std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
+    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
+    if (!runs) return "";
+    if (std::string why = why_next_open_fails(layout); !why.empty()) return why;
+    const Result<Settings> wanted = read_settings(layout.settings());
     if (role == Role::witness || control->rule_follows_files.load() != 0) return "";
     const uint64_t known = control->rule_of_file.load();
     if (!wanted || known == 0 || known == commit_settings_hash(*wanted)) return "";

@@ -350,7 +350,8 @@ bool is_of_other_cluster(const Json& status, const PolledStatus& said) {
 }
 
 // After a failover, no node may be left that knows this primary's settings.
-void find_successor(const Json& status, const PolledStatus& said, Findings& findings) {
+void find_successor(const Layout& layout, const Json& status, const PolledStatus& said,
+                    Findings& findings) {
     const auto has_key = [](const Json& member) { return !text(member, "key").empty(); };
     for (const Json& member : at(status, "members")) {
         if (text(member, "endpoint") != said.endpoint) continue;
@@ -360,7 +361,9 @@ void find_successor(const Json& status, const PolledStatus& said, Findings& find
                                " has no key beside members with keys, so no promotion is safe",
                            "see docs/security.md, \"From one machine to several\"");
         if (!flag(member, "may_lead")) continue;
-        const std::string lacks = what_successor_lacks(status, text(member, "name"), said);
+        const Result<Settings> own = read_settings_with_rule(layout);
+        const std::string lacks =
+            what_successor_lacks(status, own ? *own : Settings{}, text(member, "name"), said);
         if (!lacks.empty()) findings.warns("successor", lacks, "");
     }
 }
@@ -416,7 +419,7 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
         } else if (said.reached) {
             find_lag(status, endpoint, findings);
             findings.passes("replicas", endpoint + " answers");
-            if (said.role == "replica") find_successor(status, said, findings);
+            if (said.role == "replica") find_successor(layout, status, said, findings);
         } else if (!said.asked) {
             findings.fails("replicas", "cannot ask " + endpoint + ": " + said.asked.error().message,
                            "mend that on this node, and run the doctor again");

@@ -203,6 +203,7 @@ std::optional<failover::LogState> RunningRole::log_state() const {
     if (running_.replica) {
         failover::LogState log = running_.replica->log_state();
         log.writable = boot_now().ns >= candidate_from_ns_.load();
+        log.campaigns_last |= campaigns_last_.load();
         return log;
     }
     if (running_.shipper) return running_.shipper->log_state();

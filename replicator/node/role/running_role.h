@@ -76,6 +76,7 @@ class RunningRole {
     void suspend_candidacy(Instant end) { candidate_from_ns_.store(end.ns); }
 
     // -- any thread
+    void campaign_last(bool is_unfit) { campaigns_last_.store(is_unfit); }
     Role role() const { return role_.load(); }
     Epoch epoch() const { return Epoch{epoch_.load()}; }
     bool has_unfinished_promotion() const;  // also if a fence or a demotion has ended it
@@ -105,6 +106,7 @@ class RunningRole {
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<int64_t> candidate_from_ns_{0};
+    std::atomic<bool> campaigns_last_{false};
     std::atomic<Role> role_{Role::unknown};
     mutable std::mutex mutex_;  // guards the fields below; only the node thread changes them
     NodeFile file_;             // equal to the file on the disk

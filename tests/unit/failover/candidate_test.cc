@@ -236,7 +236,7 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: the better heir asks first") {
 }
 
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: a node whose database differs asks a lease later") {
-    node_context.log.differs = true;
+    node_context.log.campaigns_last = true;
     tick_for(config.timing.lease);
     CHECK(asked() == nullptr);
     tick_for(config.timing.lease);
