@@ -108,7 +108,7 @@ Status FailoverHost::start() {
     epoch_guard_.acked_.clear();
     epoch_guard_.voters_.clear();
     for (const Member& voter : start_.list.addresses)
-        epoch_guard_.voters_[voter.endpoint] = voter.key;
+        epoch_guard_.voters_.emplace(voter.endpoint, voter.key);
     epoch_guard_.wake_ = [this] { post(failover::event::Tick{}); };
     set_gate({});
     thread_ = std::thread([this] { run(); });

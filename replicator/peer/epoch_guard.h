@@ -15,6 +15,7 @@
 
 #include "failover/core/node.h"
 #include "replicator/base/ack_rule.h"
+#include "replicator/members/member_list.h"
 
 namespace tanist {
 
@@ -66,27 +67,35 @@ class EpochGuard {
         std::lock_guard lock(mutex_);
         if (wake_) wake_();
     }
-    // Called by the primary's engine of `epoch`. Calls `count` if the acknowledgement of `endpoint`
+    // Called by the primary's engine of `epoch`. Calls `count` if the acknowledgement of `member`
     // counts, and tells the failover node. An election asks only voters, so no other member counts.
     template <class Count>
-    void count(Epoch epoch, const std::string& endpoint, const AckPoint& point, Count count) {
+    void count(Epoch epoch, const Member& member, const AckPoint& point, Count count) {
         std::lock_guard lock(mutex_);
-        const auto voter = node_ != nullptr ? voters_.find(endpoint) : voters_.end();
+        const auto voter = node_ != nullptr ? seat_of(member) : voters_.end();
         if (votes() ? voter == voters_.end() || !holds(epoch) : epoch < promised()) return;
         if (voter != voters_.end())
-            acked_[endpoint] = {voter->second, epoch, point.durable, point.applied};
+            acked_[member.endpoint] = {voter->second, epoch, point.durable, point.applied};
         count();
         if (eager_ && wake_) wake_();
     }
     // True if the acknowledgements of this member do not count, because it has no vote.
-    bool is_without_vote(const std::string& endpoint) const {
+    bool is_without_vote(const Member& member) const {
         if (!votes()) return false;
         std::lock_guard lock(mutex_);
-        return node_ != nullptr && !voters_.contains(endpoint);
+        return node_ != nullptr && seat_of(member) == voters_.end();
     }
 
   private:
     friend class FailoverHost;
+    using Voters = std::multimap<std::string, NodeKey>;
+    // A new machine may have the address of a removed member that is still a voter.
+    Voters::const_iterator seat_of(const Member& member) const {
+        for (auto [voter, end] = voters_.equal_range(member.endpoint); voter != end; ++voter) {
+            if (!votes() || member.holds(voter->second)) return voter;
+        }
+        return voters_.end();
+    }
     bool holds(Epoch epoch) const {
         using failover::LeaderPhase;
         const auto& leader = node_->leader();
@@ -98,7 +107,7 @@ class EpochGuard {
     std::atomic<uint64_t> promised_{0};  // changes under the mutex, or before the threads start
     mutable std::mutex mutex_;  // guards all members below, and every step of the failover node
     failover::Node* node_ = nullptr;
-    std::map<std::string, NodeKey> voters_;  // of that node, by endpoint
+    Voters voters_;  // of that node, by endpoint
     failover::event::Greeted greeted_;
     std::map<std::string, failover::event::Acknowledged> acked_;  // by endpoint; not yet told
     bool eager_ = false;  // the failover node waits for acknowledgements: wake it at once

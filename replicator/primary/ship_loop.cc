@@ -554,7 +554,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
         control_.bump_acks(action.durable != was_durable);
     };
     if (options_.host == nullptr) return count();
-    options_.host->epoch_guard().count(options_.self.epoch, peer.member.endpoint, point, count);
+    options_.host->epoch_guard().count(options_.self.epoch, peer.member, point, count);
 }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::Report& action) {

@@ -31,8 +31,7 @@ uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
 }
 
 bool ShipLoop::may_confirm(const Peer& peer) const {
-    return options_.host == nullptr ||
-           !options_.host->epoch_guard().is_without_vote(peer.member.endpoint);
+    return options_.host == nullptr || !options_.host->epoch_guard().is_without_vote(peer.member);
 }
 
 void ShipLoop::publish_views() {
