@@ -14,6 +14,8 @@ const char* to_string(NodeRole role) {
 
 namespace {
 
+constexpr const char* kOutranked = "a later generation has other voters";
+
 template <class... Handlers>
 struct OneOf : Handlers... {
     using Handlers::operator()...;
@@ -158,6 +160,7 @@ void Node::handle(const Event& event) {
         [&](const event::Acknowledged& e) { leader_.on_acknowledged(e); },
         [&](const event::BarrierAppended& e) { leader_.on_barrier_appended(e.at.position); },
         [&](const event::MayStand& e) { context_.stands = e.may; },
+        [&](const event::Outranked&) { leader_.step_down(kOutranked); },
         [&](const event::Greeted& e) { voter_.on_greeted(e.epoch, e.leader); },
         [&](const event::Drained&) { leader_.on_drained(); },
         [&](const event::AppGone&) { leader_.on_app_gone(); },
@@ -256,7 +259,7 @@ void Node::receive(const NodeKey& from, const Message& message) {
 void Node::on_refuse(const NodeKey& from, const Refuse& m) {
     if (leader_.active() && m.promised > leader_.epoch() && !leader_.believes(from)) return;
     if (was_forced_since(m.config) && m.reason != RefuseReason::need_token) {
-        if (m.promised > leader_.epoch()) leader_.step_down("a later generation has other voters");
+        if (m.promised > leader_.epoch()) leader_.step_down(kOutranked);
         return;
     }
     candidate_.on_end_seen(from, m.end);

@@ -48,6 +48,8 @@ struct BarrierAppended {
 struct MayStand {
     bool may = true;
 };
+// A voter that may lead has a config of a later generation.
+struct Outranked {};
 // Manual failover: a node that may lead ships in this epoch. It shows no token: the founder has
 // none, and after a reboot a leader increments its epoch.
 struct Greeted {
@@ -81,12 +83,12 @@ struct Recover {
     OperatorWord word;
 };
 }  // namespace event
-using Event =
-    std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
-                 event::LogMoved, event::Progress, event::Acknowledged, event::BarrierAppended,
-                 event::MayStand, event::Greeted, event::Drained, event::AppGone, event::CleanStop,
-                 event::SwitchOver, event::Promote, event::Pause, event::Recover,
-                 event::AuthorityAnswered, event::AnnounceList, event::WithdrawList>;
+using Event = std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
+                           event::LogMoved, event::Progress, event::Acknowledged,
+                           event::BarrierAppended, event::MayStand, event::Greeted, event::Drained,
+                           event::AppGone, event::CleanStop, event::SwitchOver, event::Promote,
+                           event::Pause, event::Recover, event::AuthorityAnswered,
+                           event::AnnounceList, event::WithdrawList, event::Outranked>;
 
 enum class NodeRole : uint8_t { replica, candidate, primary, witness, stopped };
 const char* to_string(NodeRole role);

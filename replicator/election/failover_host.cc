@@ -187,8 +187,10 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
     // The voters may not know this setting yet, and an election would end an apply_delay.
     const bool declines = start_.settings.failover.nofailover &&
                           static_cast<Role>(control_->role.load()) == Role::replica;
-    const bool stands =
-        !declines && !asks && !link_->is_outranked(Instant{now.ns - kListCountsFor.count()});
+    const bool is_outranked = link_->is_outranked(Instant{now.ns - kListCountsFor.count()});
+    // The forced list has no vote for this node, so no refusal of a renewal would end its term.
+    if (is_outranked && !manual() && node_->leader().active()) step(failover::event::Outranked{});
+    const bool stands = !declines && !asks && !is_outranked;
     if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }
 

@@ -10,7 +10,7 @@ OWN = '/.group-tanist/'
 
 def use_invitations(lab):
     ports = {}
-    for node in 'abcdw':  # each has an address of its own, so no outgoing connection takes its port
+    for node in 'abcdew':  # each has an address of its own, so no outgoing connection takes its port
         with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
             ports[node] = 'tcp://%s:%d' % probe.getsockname()
 
