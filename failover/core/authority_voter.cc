@@ -30,6 +30,26 @@ AuthorityVoter::AuthorityVoter(NodeContext& context, const Voter& voter, const C
     newest_.policy = configured_policy(config_);
 }
 
+std::optional<AuthoritySeries> AuthorityVoter::series() const {
+    if (!series_) return std::nullopt;
+    return AuthoritySeries{key_,
+                           writer_,
+                           serial_,
+                           series_->last_serial,
+                           series_->counts_from,
+                           series_->last_sent,
+                           foreign_at_};
+}
+
+// The first read ends the series if the record is no longer this writer's.
+void AuthorityVoter::go_on_with(const AuthoritySeries& series) {
+    if (series.authority != key_) return;
+    writer_ = series.writer;
+    serial_ = series.serial;
+    foreign_at_ = series.foreign_at;
+    series_ = Series{series.counts_from, series.last_sent, series.last_serial, {}};
+}
+
 // ---- the rules of a witness
 
 bool AuthorityVoter::is_lost() const { return !record_ || is_older(*record_, newest_); }

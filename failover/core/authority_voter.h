@@ -28,6 +28,13 @@ struct AuthorityView {
     bool would_elect = false;  // it answers, and knows of no commit that this log lacks
 };
 
+// A series belongs to the process, so a new list of voters need not wait a promise for the vote.
+struct AuthoritySeries {
+    NodeKey authority;
+    uint64_t writer = 0, serial = 0, last_serial = 0;
+    Instant counts_from, last_sent, foreign_at;
+};
+
 class AuthorityVoter : NodePart {
   public:
     // The references must outlive this object. Requires: the config has an authority.
@@ -41,6 +48,8 @@ class AuthorityVoter : NodePart {
     std::vector<Message> take_replies() { return std::exchange(replies_, {}); }
     Instant deadline() const { return due_; }
     AuthorityView view() const;
+    std::optional<AuthoritySeries> series() const;
+    void go_on_with(const AuthoritySeries& series);  // requires: no request so far
 
   private:
     static constexpr Instant kLongAgo{INT64_MIN / 2};
@@ -81,7 +90,7 @@ class AuthorityVoter : NodePart {
     const Candidate& candidate_;
     const Leader& leader_;
     const NodeKey key_;
-    const uint64_t writer_;
+    uint64_t writer_;
     uint64_t serial_ = 0;
     // The newest message of each kind. Their senders repeat them.
     std::optional<Renew> renew_;

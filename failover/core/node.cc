@@ -41,6 +41,7 @@ Node::Node(const NodeStart& start, const Signer& signer, Instant now, Actions& o
     if (start.degrade_after) context_.degrade_after = *start.degrade_after;
     if (config_.authority())
         authority_.emplace(context_, voter_, candidate_, leader_, start.seed + 3);
+    if (authority_ && start.series) authority_->go_on_with(*start.series);
     // With leases, a restart never restores the primary's role. Only a new grant gives it.
     act(action::SetGate{Gate{GateState::closed, voter_.promised(), Instant{0}}});
     if (config_.manual() && start.leads != Epoch(0) && start.leads >= voter_.promised()) {
@@ -285,6 +286,10 @@ void Node::on_release(const NodeKey& from, const ReleaseCert& cert) {
 }
 
 // ---- queries
+
+std::optional<AuthoritySeries> Node::series() const {
+    return authority_ ? authority_->series() : std::nullopt;
+}
 
 Instant Node::deadline() const {
     if (stopped_) return Instant{INT64_MAX};

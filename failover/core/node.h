@@ -131,6 +131,7 @@ struct NodeStart {
     Epoch leads = {};
     // Replaces that of the config. Only the leader uses it, and safety does not depend on it.
     std::optional<Nanos> degrade_after = {};
+    std::optional<AuthoritySeries> series = {};  // of the Node before this one, in this process
 };
 
 // A base, because it must exist before the NodePart that refers to it.
@@ -153,6 +154,7 @@ class Node : NodeState, NodePart {
     const Config& config() const { return config_; }
     const Voter& voter() const { return voter_; }
     const Leader& leader() const { return leader_; }
+    std::optional<AuthoritySeries> series() const;  // requires: no step follows
 
   private:
     void handle(const Event& event);

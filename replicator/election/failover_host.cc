@@ -61,7 +61,7 @@ uint32_t replicas_in_use(const Control& control, Instant now) {
 
 }  // namespace
 
-Status FailoverHost::start() {
+Status FailoverHost::start(const std::optional<failover::AuthoritySeries>& series) {
     TANIST_TRY(link_->open(start_.list));
     signer_.emplace(link_->identity());
     control_ = TANIST_TRY(Control::open(start_.layout.control(), true, false));
@@ -83,6 +83,7 @@ Status FailoverHost::start() {
         promised = std::max({promised, start_.epoch, epoch_guard_.promised()});
         if (start_.was_primary) start.leads = start_.epoch;
     }
+    start.series = series;
     const CommitPolicy commit = commit_policy_of(start_.list.config, start_.settings.commit);
     if (commit.on_timeout == OnTimeout::degrade) start.degrade_after = commit.timeout;
     const failover::Timing& timing = start_.list.config.timing;

@@ -51,7 +51,8 @@ class FailoverHost {
     FailoverHost(FailoverStart start, EpochGuard& epoch_guard, std::shared_ptr<VoteLink> link)
         : start_(std::move(start)), epoch_guard_(epoch_guard), link_(std::move(link)) {}
     std::shared_ptr<VoteLink> link() const { return link_; }
-    Status start();
+    Status start(const std::optional<failover::AuthoritySeries>& series);
+    auto series() const { return node_->series(); }  // requires: stop()
     ~FailoverHost() { stop(false); }
     // `for_good`: a leader closes its gate. Otherwise another host continues from here.
     void stop(bool for_good);

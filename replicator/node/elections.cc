@@ -328,7 +328,7 @@ Status Elections::start_host() {
     if (!next_link_) next_link_ = std::make_shared<VoteLink>(site_.layout, site_.settings);
     auto started = std::make_unique<FailoverHost>(std::move(start), site_.host.epoch_guard(),
                                                   std::move(next_link_));
-    TANIST_TRY(started->start());
+    TANIST_TRY(started->start(std::exchange(next_series_, {})));
     show_voting(ok_status());
     std::lock_guard lock(mutex_);
     host_ = std::move(started);
@@ -344,6 +344,7 @@ void Elections::stop(bool for_good) {
     }
     if (!old) return;
     old->stop(for_good);
+    next_series_ = old->series();
     if (old->manual()) ++generation_;
 }
 

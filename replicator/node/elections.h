@@ -161,6 +161,7 @@ class Elections {
     std::optional<std::string> last_outcome_;  // why the last one failed
     uint64_t attempts_ = 0;                    // see event::AnnounceList
     Instant host_started_{0};
+    std::optional<failover::AuthoritySeries> next_series_;  // for the next host
     std::shared_ptr<VoteLink> next_link_;  // for the next host; null: it connects anew
     uint64_t generation_ = 0;              // the number of manual hosts that have stopped
     Instant needed_{0};                    // when a manual host was last needed

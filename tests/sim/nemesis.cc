@@ -118,7 +118,10 @@ void World::isolate_minority() {
 void World::crash_one(bool reboot) {
     SimNode* node = chance_.permille(300) && primary() != nullptr ? primary() : any_node();
     if (!node->up()) return;
+    const std::optional<AuthoritySeries> series = node->core()->series();
+    const bool is_new_list = series && !reboot && chance_.permille(500);  // as Elections::adopt()
     node->crash(reboot);
+    if (is_new_list) return node->start(series);
     at(now_ + chance_.between(kMs, 8 * kSecond), [node] {
         if (!node->up()) node->start();
     });

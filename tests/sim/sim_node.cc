@@ -31,9 +31,10 @@ LogState SimNode::log_state() const {
 
 // ---- life
 
-void SimNode::start() {
+void SimNode::start(std::optional<AuthoritySeries> series) {
     ++incarnation_;
     NodeStart start;
+    start.series = series;
     start.config = disk_.config;
     start.leads = disk_.leads;
     const bool manual = start.config.manual();

@@ -61,7 +61,7 @@ class SimNode {
   public:
     SimNode(World& world, int number);
 
-    void start();
+    void start(std::optional<failover::AuthoritySeries> series = {});
     // `reboot`: the machine too, so that what was not synced may be gone.
     void crash(bool reboot);
     void lose_hard_state();

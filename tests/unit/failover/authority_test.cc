@@ -113,6 +113,17 @@ TEST_CASE_FIXTURE(ClusterFixture, "authority: a replica forgets failed writes be
     CHECK(node(1 - leader).view().authority->would_elect);
 }
 
+TEST_CASE_FIXTURE(ClusterFixture, "authority: a leader's next Node goes on with its series") {
+    make(degrading(config_with_authority(2)));
+    run(30s);
+    const int leader = primary();
+    cut[1 - leader] = true;
+    run(10s);
+    restart_in_process(leader);
+    run(config.timing.lease / 2);
+    CHECK(is_open(leader));
+}
+
 TEST_CASE("authority: a group has at most one") {
     Config config = config_with_authority(2);
     CHECK(why_invalid(config) == "");

@@ -219,6 +219,19 @@ struct ClusterFixture {
             perform(static_cast<int>(i), actions);
         }
     }
+    // As for a new list of voters.
+    void restart_in_process(int number) {
+        const Voter& old = node(number).voter();
+        NodeStart start{
+            config,
+            {old.hard_state(), HardStateCondition::good, {}, old.token(), old.promise()},
+            logs[number],
+            99};
+        start.series = node(number).series();
+        Actions first;
+        nodes[number] = std::make_unique<Node>(start, *signers[number], now, first);
+        perform(number, first);
+    }
     static int number(const NodeKey& key) { return key.bytes[0] - 1; }
     void step(int node, const Event& event) {
         if (cut[node]) return;
