@@ -266,6 +266,8 @@ TEST_CASE("archive: the primary archives, and after a switchover its successor, 
     }
     CHECK(epochs == std::set<std::string>{before, after});
     for (const std::string& epoch : epochs) {
-        CHECK(shell(trio.dir, kTanist + " log verify archive/" + epoch).code == 0);
+        // The command may still be copying a segment.
+        CHECK(eventually(
+            [&] { return shell(trio.dir, kTanist + " log verify archive/" + epoch).code == 0; }));
     }
 }
