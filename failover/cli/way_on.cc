@@ -69,6 +69,20 @@ Json way_to_stuck_node(const std::vector<Asked>& answering) {
 }
 
 // Pure. Requires: `answering` has this node. `missing`: the names of the other members.
+Json way_if_left_behind(const std::vector<Asked>& answering,
+                        const std::vector<std::string>& missing, const Json& authority) {
+    const Json& record = at(authority, "record");
+    const std::string holder = text(record, "holder");
+    if (number(record, "epoch") <= best_of(answering)->said.epoch.value ||
+        std::ranges::count(missing, holder) != 0 ||
+        std::ranges::count(answering, holder, &Asked::name) != 0)
+        return {};
+    return way(
+        "the authority names a later primary that this node does not know, so force nothing; stop "
+        "this node, copy `members` from a present member, and start it",
+        answering.front(), "status", "");
+}
+
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
                 const Json& authority, const Json& move, bool may_be_removed) {
@@ -84,6 +98,8 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         data_needed = std::max(data_needed, node.said.votes ? node.said.data_needed : all - 1);
         if (node.said.lost_hard_state) without_ballot.push_back(&node);
     }
+    if (Json left = way_if_left_behind(answering, missing, authority); left.is_object())
+        return left;
     std::string why = "no node takes writes";
     for (const Asked& node : answering) {
         if (node.said.blocks_election)

@@ -375,6 +375,7 @@ bool ShipLoop::served_apart(Peer* peer, const Incoming& incoming, const Envelope
         answer_history(*peer, incoming, envelope);
         return true;
     }
+    if (envelope.type == MessageType::refuse) note_refusal(*peer, incoming, envelope);
     if (refuses_epoch(*peer, incoming, envelope)) {
         options_.superseded({envelope.epoch, peer->member.endpoint});
     }

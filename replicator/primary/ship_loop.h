@@ -88,6 +88,7 @@ class ShipLoop {
         bool takes_open = false;
         bool takes_verdict = false;
         bool is_held = false;
+        bool doubts_primary = false;  // its last refusal was for this node's key or epoch
         LinkId main = 0;
         LinkId sync = 0;
         SyncJob job = 0;
@@ -156,6 +157,8 @@ class ShipLoop {
     size_t streaming_peers() const;
     void rearm_when_caught_up(Nanos round_trip);
     bool may_confirm(const Peer& peer) const;
+    void note_refusal(Peer& peer, const Incoming& incoming, const Envelope& envelope);
+    void show_doubt();
     void narrow_order(ReplicaCounts following, Instant now, Nanos round_trip);
     LogView log_view();
     Result<LogPoint> settled_point(Peer& peer);
@@ -164,6 +167,7 @@ class ShipLoop {
 
     const SqliteApi& api_;
     ShipLoopOptions options_;
+    std::string doubter_;  // the endpoint that the notice names
     Log& log_;
     Control& control_;
     CaptureLoop& capture_;

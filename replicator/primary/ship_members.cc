@@ -76,6 +76,7 @@ void ShipLoop::complete(MemberList& list) const {
 void ShipLoop::reload_members() {
     if (!member_polls_.allows(boot_now())) return;
     keep_diverged();
+    show_doubt();
     const Layout& layout = options_.layout;
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (bytes && *bytes == members_file_) return;

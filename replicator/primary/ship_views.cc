@@ -34,6 +34,29 @@ bool ShipLoop::may_confirm(const Peer& peer) const {
     return options_.host == nullptr || !options_.host->epoch_guard().is_without_vote(peer.member);
 }
 
+void ShipLoop::note_refusal(Peer& peer, const Incoming& incoming, const Envelope& envelope) {
+    const auto body = decode_body(envelope, incoming.body.bytes());
+    const RefuseCode code = body ? std::get<Refuse>(*body).code : RefuseCode::protocol;
+    peer.doubts_primary = code == RefuseCode::not_allowed ||
+                          (code == RefuseCode::stale_epoch && envelope.epoch > options_.self.epoch);
+}
+
+// Such a member may be unable to prove its claim, so this is no problem that stops a balancer.
+void ShipLoop::show_doubt() {
+    const auto doubter = std::ranges::find_if(peers_, [](const auto& peer) {
+        return peer->doubts_primary && peer->progress->view().state == PeerState::refused;
+    });
+    const std::string endpoint = doubter != peers_.end() ? (*doubter)->member.endpoint : "";
+    if (std::exchange(doubter_, endpoint) == endpoint) return;
+    control_.set_notice(
+        Topic::refusal,
+        endpoint.empty()
+            ? ""
+            : endpoint +
+                  " refuses this node's key or knows a later epoch, so two primaries may take "
+                  "writes; compare `tanist status` on both, and stop the outdated side");
+}
+
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
     control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);

@@ -263,7 +263,7 @@ enum class Topic : uint32_t {
     loss = 6,             // a database of a group has lost commits: a role that no election starts
     former_readers = 20,  // they have closed the former file
     voters = 21,          // the next change of voters works, or none is due
-    refusal = 22,         // the replica has refused no primary for a while
+    refusal = 22,         // the replica has refused no primary for a while, or nobody this primary
     event = 23,           // the next event
     lag = 24,             // a hold stops the sync that would end the lag
     stop = 25,            // the next daemon
