@@ -209,7 +209,7 @@ void Node::report(const Status& status, const char* what) {
 // an epoch of the new generation, they could count past it and replace its history. So a node
 // learns such an epoch only after the config.
 bool Node::was_forced_since(const ConfigId& theirs) const {
-    return parts_of(theirs.epoch).generation > parts_of(config_.id.epoch).generation &&
+    return is_of_later_generation(theirs.epoch, config_.id.epoch) &&
            !mutant(Mutation::epoch_before_config);
 }
 

@@ -48,7 +48,7 @@ struct BarrierAppended {
 struct MayStand {
     bool may = true;
 };
-// A voter that may lead has a config of a later generation.
+// A voter that may lead has a config or an epoch of a later generation.
 struct Outranked {};
 // Manual failover: a node that may lead ships in this epoch. It shows no token: the founder has
 // none, and after a reboot a leader increments its epoch.

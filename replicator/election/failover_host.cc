@@ -1,5 +1,6 @@
 #include "replicator/election/failover_host.h"
 
+#include "failover/core/values/epoch_parts.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/members/removal.h"
@@ -181,6 +182,13 @@ void FailoverHost::run() {
     control_.set_failover("");
 }
 
+// The forced primary may have forgotten the voters. It then shows neither list nor token.
+bool FailoverHost::has_heard_of_force(Instant since) const {
+    std::lock_guard lock(epoch_guard_.mutex_);
+    const auto [epoch, at] = epoch_guard_.heard_;
+    return at >= since && failover::is_of_later_generation(epoch, node_->voter().promised());
+}
+
 // Voters that a forced promotion left out may return together, as a majority of their old list.
 // They must not elect a second primary while they can reach the first.
 void FailoverHost::decide_whether_to_stand(Instant now) {
@@ -188,7 +196,8 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
     // The voters may not know this setting yet, and an election would end an apply_delay.
     const bool declines = start_.settings.failover.nofailover &&
                           static_cast<Role>(control_->role.load()) == Role::replica;
-    const bool is_outranked = link_->is_outranked(Instant{now.ns - kListCountsFor.count()});
+    const Instant since = now + -kListCountsFor;
+    const bool is_outranked = link_->is_outranked(since) || has_heard_of_force(since);
     // The forced list has no vote for this node, so no refusal of a renewal would end its term.
     if (is_outranked && !manual() && node_->leader().active()) step(failover::event::Outranked{});
     const bool stands = !declines && !asks && !is_outranked;

@@ -80,6 +80,7 @@ class FailoverHost {
 
   private:
     void run();
+    bool has_heard_of_force(Instant since) const;
     void decide_whether_to_stand(Instant now);
     bool is_needless_candidacy(const failover::event::Received& received, Instant now);
     void take_inbox();

@@ -4,6 +4,7 @@
 
 #include "failover/adapters/hard_state_store.h"
 #include "failover/core/list_change.h"
+#include "failover/core/values/epoch_parts.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
@@ -105,6 +106,9 @@ void Elections::adopt(const MemberList& received) {
         if (!role_.write(next)) return;
     }
     if (config.cluster != role_.file().cluster || config.group != role_.file().group) return;
+    // Voters that a forced promotion left out would learn its epoch here, and count past it.
+    const Epoch made_in = std::max(received.epoch, config.id.epoch);
+    if (failover::is_of_later_generation(role_.file().epoch, made_in)) return;
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;

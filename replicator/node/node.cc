@@ -380,9 +380,9 @@ Refuse Node::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
     if (theirs < ours)
         return {RefuseCode::stale_epoch,
                 "this node is the primary of epoch " + std::to_string(ours.value)};
+    superseded({theirs, hello.name});
     if (epoch_guard_.votes())
         return {RefuseCode::unknown_session, "the token of that epoch has not come here yet"};
-    superseded({theirs, hello.name});
     return {RefuseCode::shutting_down, "this primary was superseded and becomes a replica"};
 }
 

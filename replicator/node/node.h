@@ -90,7 +90,7 @@ class Node final : RoleHost {
     EpochGuard& epoch_guard() override { return epoch_guard_; }
     // If this node votes, a higher epoch takes effect only with its token.
     void superseded(const Superseded& news) override {
-        if (!epoch_guard_.votes()) orders_.put(news);
+        epoch_guard_.votes() ? epoch_guard_.hear_of(news.epoch) : orders_.put(news);
     }
     bool seeks_voters() const override { return elections_.seeks_voters(); }
     void heard(MemberSaid said) override { orders_.put(std::move(said)); }

@@ -196,6 +196,12 @@ Status Elections::found() {
     Status ready =
         check_founder_is_reached(list_, list_.node_of(self_)->endpoint, members, answers);
     for (const PolledStatus& said : answers) {
+        // Its list may have the same id as the new one, and other rules.
+        if (said.votes)
+            ready = refused(said.endpoint +
+                            " still has the former voters; stop its tanistd, and run there: tanist "
+                            "members forget-voters " +
+                            shell_word(said.database));
         if (!said.cannot_vote.empty())
             ready = refused(said.endpoint + " could not store its vote: " + said.cannot_vote);
     }

@@ -16,6 +16,7 @@
 #include "failover/core/node.h"
 #include "replicator/base/ack_rule.h"
 #include "replicator/members/member_list.h"
+#include "replicator/os/clock.h"
 
 namespace tanist {
 
@@ -45,6 +46,11 @@ class EpochGuard {
         if (!votes()) return epoch < promised() ? Admission::stale : Admission::take;
         std::lock_guard lock(mutex_);
         return node_ != nullptr ? node_->admit(epoch, from) : Admission::not_yet;
+    }
+    // A node that may lead has named this epoch, and has shown no token.
+    void hear_of(Epoch epoch) {
+        std::lock_guard lock(mutex_);
+        heard_ = {epoch, boot_now()};
     }
     // Returns the leader of the newest token that this node knows; zero: none.
     NodeKey leader() const {
@@ -109,6 +115,7 @@ class EpochGuard {
     failover::Node* node_ = nullptr;
     Voters voters_;  // of that node, by endpoint
     failover::event::Greeted greeted_;
+    std::pair<Epoch, Instant> heard_;                             // see hear_of()
     std::map<std::string, failover::event::Acknowledged> acked_;  // by endpoint; not yet told
     bool eager_ = false;  // the failover node waits for acknowledgements: wake it at once
     std::function<void()> wake_;

@@ -209,7 +209,7 @@ void ReplicaLoop::send(LinkId to, const Message& message) {
 
 // Only the leader of the epoch that this node promised is admitted.
 bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, const Body& body) {
-    const EpochGuard& guard = shared_.host->epoch_guard();
+    EpochGuard& guard = shared_.host->epoch_guard();
     if (!guard.votes() && envelope.epoch >= guard.promised()) return true;
     const auto* hello = std::get_if<Hello>(&body);
     // The receiver refuses another cluster's primary. Answering with our epoch would fence it.
@@ -223,6 +223,7 @@ bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, c
         perform_all(receiver_event::NotAdmitted{incoming.from, envelope});
         return false;
     }
+    if (admission == EpochGuard::Admission::need_token) guard.hear_of(envelope.epoch);
     const bool stale = admission == EpochGuard::Admission::stale;
     Envelope answer = envelope;
     answer.epoch = std::max(envelope.epoch, guard.promised());

@@ -1,10 +1,15 @@
 """What one failover or replacement leaves behind meets the next."""
 import shutil
+import signal
 
 from groups import *
-from member_cases import keyed_cluster
+from member_cases import keyed_cluster, switch_over
 from voter_cases import commit_in, restart_with, voters
-from witness_cases import failover, follow_advice, takes_writes
+from witness_cases import failover, follow_advice, notices, takes_writes
+
+
+def open_gates(lab, nodes):
+    return [node for node in nodes if failover(lab, node).get('gate') == 'open']
 
 
 def three_voters(lab):
@@ -18,8 +23,8 @@ def a_primary_of_the_removed_voters_steps_down_when_the_forced_one_returns(lab):
         lab.start(node), lab.add('c', node)
     eventually(lambda: voters(lab, 'e') == 3 and failover(lab, 'c').get('automatic_possible'))
     takes_writes(lab, 'c'), lab.streams('c', 2), lab.kill('c'), lab.leader()
-    is_open = lambda: [node for node in 'ab' if failover(lab, node).get('gate') == 'open']
-    lab.start('a'), lab.start('b'), eventually(is_open), lab.start('c'), eventually(lambda: not is_open())
+    lab.start('a'), lab.start('b'), eventually(lambda: open_gates(lab, 'ab'))
+    lab.start('c'), eventually(lambda: not open_gates(lab, 'ab'))
 
 
 @case
@@ -27,3 +32,18 @@ def a_new_machine_at_a_removed_voters_address_confirms_nothing_without_a_vote(la
     three_voters(lab), lab.must('pause', 'a'), lab.kill('c'), lab.must('members', 'remove', 'a', 'c'), shutil.rmtree('c')
     lab.start('c'), lab.add('a', 'c'), lab.streams('a', 2), lab.kill('b')
     assert commit_in(lab, 'a', '1s')
+
+
+@case
+def returning_voters_depose_no_forced_primary_that_has_forgotten_them(lab):
+    three_voters(lab), lab.kill(*'abc'), lab.must('members', 'forget-voters', 'c'), lab.start('c')
+    lab.must('promote', 'c', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'), eventually(lambda: not commit_in(lab, 'c', '1s'))
+    lab.nodes['c'].send_signal(signal.SIGSTOP), lab.start('a'), lab.start('b'), (old := eventually(lambda: open_gates(lab, 'ab'))[0]), lab.nodes['c'].send_signal(signal.SIGCONT)
+    eventually(lambda: 'forget-voters' in str(lab.must('status', old)['way_on']))
+    assert lab.must('status', 'c')['role'] == 'primary' and not failover(lab, 'c') and not open_gates(lab, 'ab')
+
+
+@case
+def a_primary_names_a_member_that_does_not_know_its_key(lab):
+    keyed_cluster(lab, 'abc'), lab.kill('c'), lab.start('d'), lab.add('a', 'd'), lab.streams('a', 2), switch_over(lab, 'a', 'd')
+    lab.kill('a', 'b'), lab.start('c'), notices(lab, 'd', 'two primaries may take writes')

@@ -25,6 +25,9 @@ constexpr EpochParts parts_of(Epoch epoch) {
     return {static_cast<uint16_t>(epoch.value >> 48), static_cast<uint16_t>(epoch.value >> 32),
             static_cast<uint32_t>(epoch.value)};
 }
+constexpr bool is_of_later_generation(Epoch epoch, Epoch than) {
+    return parts_of(epoch).generation > parts_of(than).generation;
+}
 // The next election's epoch. Nothing if the counter is used up: a carry would change the nonce.
 // (One election a second gets there in 136 years.)
 constexpr std::optional<Epoch> next_epoch(Epoch epoch) {
