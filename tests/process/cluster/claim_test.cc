@@ -149,6 +149,8 @@ struct Promotion {
         REQUIRE(trio.a.writes());
         REQUIRE(Trio::equal_soon(trio.a, {&trio.b, &trio.c}));
         trio.a.daemon.kill();
+        // The played member repeats one status for ever.
+        REQUIRE(eventually([&] { return trio.json("status c.db")["link"] != "connected"; }));
         played.emplace(trio);
     }
     Outcome promote() {
