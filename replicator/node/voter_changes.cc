@@ -35,6 +35,34 @@ bool still_renew(const FailoverHost& host, const auto& are_enough) {
     return false;
 }
 
+// If the founder got too few votes, another member would take the role from a working primary.
+// A witness probes nothing, so it makes up only for a replica that may not lead, and only if
+// another replica shows that the port is open.
+Status check_founder_is_reached(const MemberList& list, const std::string& own,
+                                const std::vector<Member>& members,
+                                std::span<const PolledStatus> answers) {
+    if (is_local_endpoint(own)) return ok_status();
+    Status missed = ok_status();
+    size_t reaching = 1, unknown = 0;
+    bool has_rival = false;
+    for (size_t i = 0; i < members.size(); ++i) {
+        const Json& reaches = at(answers[i].reaches, own.c_str());
+        reaching += reaches == true;
+        unknown += answers[i].reaches.is_null();
+        if (reaches == true || answers[i].reaches.is_null()) continue;
+        has_rival |= list.may_lead(members[i].key) && !members[i].nofailover;
+        if (reaches == false)
+            missed = refused(members[i].name + " does not reach this node at " + own +
+                             "; open that port, or correct `advertise`");
+        if (missed)
+            missed = Error{Errc::unreachable,
+                           members[i].name + " has not tried this node's address yet"};
+    }
+    return 2 * (reaching + (has_rival || reaching == 1 ? 0 : unknown)) > members.size() + 1
+               ? ok_status()
+               : missed;
+}
+
 }  // namespace
 
 void Elections::publish_outcome(const std::string& problem, const Status& done) {
@@ -141,34 +169,6 @@ Result<failover::Config> Elections::with_new_voter(const failover::Config& now,
 }
 
 // -- founding
-
-// If the founder got too few votes, another member would take the role from a working primary.
-// A witness probes nothing, so it makes up only for a replica that may not lead, and only if
-// another replica shows that the port is open.
-static Status check_founder_is_reached(const MemberList& list, const std::string& own,
-                                       const std::vector<Member>& members,
-                                       std::span<const PolledStatus> answers) {
-    if (is_local_endpoint(own)) return ok_status();
-    Status missed = ok_status();
-    size_t reaching = 1, unknown = 0;
-    bool has_rival = false;
-    for (size_t i = 0; i < members.size(); ++i) {
-        const Json& reaches = at(answers[i].reaches, own.c_str());
-        reaching += reaches == true;
-        unknown += answers[i].reaches.is_null();
-        if (reaches == true || answers[i].reaches.is_null()) continue;
-        has_rival |= list.may_lead(members[i].key) && !members[i].nofailover;
-        if (reaches == false)
-            missed = refused(members[i].name + " does not reach this node at " + own +
-                             "; open that port, or correct `advertise`");
-        if (missed)
-            missed = Error{Errc::unreachable,
-                           members[i].name + " has not tried this node's address yet"};
-    }
-    return 2 * (reaching + (has_rival || reaching == 1 ? 0 : unknown)) > members.size() + 1
-               ? ok_status()
-               : missed;
-}
 
 Status Elections::found() {
     const std::vector<std::string>& own = site_.host.endpoints();

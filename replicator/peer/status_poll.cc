@@ -320,7 +320,6 @@ Status check_asked(std::span<const PolledStatus> answers) {
     return ok_status();
 }
 
-// A primary may live if it has no address, or if it runs and does not admit this node.
 std::vector<Member> unreached_by(const PolledStatus& said, std::vector<Member> members) {
     std::erase_if(members, [&](const Member& member) {
         return at(said.reaches, member.endpoint.c_str()) != false;
@@ -341,6 +340,7 @@ std::string remedy_for_unreached(const Layout& layout, const Member& member) {
            layout.argument() + " " + shell_word(member.name) + " ADDRESS";
 }
 
+// A primary may live if it has no address, or if it runs and does not admit this node.
 bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> answers) {
     const Member* primary = list.node_of(list.author);
     if (primary == nullptr) return false;

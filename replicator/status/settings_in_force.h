@@ -17,7 +17,7 @@ std::string why_rule_is_old(const Control& control, const Layout& layout, Role r
 std::string describe_unread_settings(const Control& control, const Layout& layout);
 // "" if the log is encrypted as the settings ask, and could be read after a restart.
 std::string why_unsealed(const Control& control, const Layout& layout, Role role);
-// Invalid settings, or a read-only file. "": neither.
+// Names invalid settings or a read-only file. "": there is neither.
 std::string why_next_open_fails(const Layout& layout);
 
 }  // namespace tanist

@@ -1,6 +1,7 @@
 // The links and addresses that only a change of the primary would try.
 #include "failover/cli/doctor/findings.h"
 #include "replicator/base/text/printable.h"
+#include "replicator/config/host_name.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {
@@ -57,6 +58,7 @@ void find_links(const Layout& layout, const Json& status, std::vector<PolledStat
 // The voters keep a listed address as long as it answers.
 void find_own_address(const Layout& layout, const Json& status, Findings& findings) {
     const std::string own = text(status, "endpoint");
+    if (own.starts_with("tcp://" + host_name() + ":")) return;  // may be the guess for a wildcard
     for (const Json& voter : at(at(status, "failover"), "voters")) {
         if (!flag(voter, "self") || own.empty() || text(voter, "endpoint") == own) continue;
         findings.warns(
