@@ -28,33 +28,6 @@ Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
     return point_of(record);
 }
 
-// A lost origin is written again with the time of the oldest base, so that histories keep their
-// order.
-Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const std::string& db,
-                     Epoch epoch) {
-    Result<Origin> origin = history.read_origin();
-    // A former primary that starts cut off must not claim the history from its successor.
-    const bool is_superseded = !catalog.logs.empty() && catalog.tip()->last.position.epoch > epoch;
-    if (origin && (origin->database == db || is_superseded)) return ok_status();
-    if (!origin && origin.error().code != Errc::corrupt) return origin.error();
-    const UtcTime began =
-        catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
-    const bool is_empty = catalog.logs.empty() && catalog.bases.empty();
-    RestoredMark mark;
-    if (!origin || is_empty) mark = TANIST_TRY(read_restored_mark(db));
-    // A node that keeps its directory through a restore continues its history.
-    if (mark.history == history.group()) mark = {};
-    if (!origin) origin = Origin{began, "", mark.history, mark.end};
-    if (!origin->parent.is_zero() && mark.end == Position{} && is_empty) {
-        const Catalog parent =
-            TANIST_TRY(history.sibling(origin->parent).list(HistoryFolder::Extent::recent));
-        if (const ArchivedFile* tip = parent.tip()) origin->parent_end = tip->last.position;
-    }
-    if (origin->first_database.empty()) origin->first_database = origin->database;
-    origin->database = db;
-    return history.write_origin(*origin);
-}
-
 // Returns the newest key of each history that may be the parent; zero: plain. If the database names
 // no parent, all histories count. With `of_path`, only the histories of its path count.
 Result<std::set<uint64_t>> keys_before(const HistoryFolder& history, const std::string& db,
@@ -279,6 +252,58 @@ bool Archiver::is_denied(const Result<bool>& read) {
            !read.error().is_bad_read;
 }
 
+// A successor that nobody has told how long to keep must not delete its predecessor's backups.
+void Archiver::take_keep(const Origin& origin) {
+    if (options_.settings.is_keep_given || origin.keep <= keep_.load()) return;
+    keep_ = origin.keep;
+    note(NoteLevel::info, "the archive keeps its files as long as before; set keep to change that",
+         {{"database", options_.db}, {"keep", duration_text(origin.keep)}});
+}
+
+// A lost origin is written again with the time of the oldest base, so that histories keep their
+// order.
+Status Archiver::ensure_origin(const Catalog& catalog) {
+    const std::string& db = options_.db;
+    Result<Origin> origin = history_.read_origin();
+    if (!origin && origin.error().code != Errc::corrupt) return origin.error();
+    if (origin) take_keep(*origin);
+    // A former primary that starts cut off must not claim the history from its successor.
+    const bool is_superseded =
+        !catalog.logs.empty() && catalog.tip()->last.position.epoch > Epoch(control_->epoch.load());
+    if (origin && is_superseded) return ok_status();
+    if (origin && origin->database == db) {
+        if (std::exchange(origin->keep, keep_) == keep_.load()) return ok_status();
+        // A store that is full, or that replaces nothing, must not stop archiving and retention.
+        if (const Status written = history_.write_origin(*origin); !written)
+            note(NoteLevel::warning,
+                 "the next primary may not learn this node's keep; give it the same",
+                 {{"reason", written.error().message}});
+        return ok_status();
+    }
+    const UtcTime began =
+        catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
+    const bool is_empty = catalog.logs.empty() && catalog.bases.empty();
+    RestoredMark mark;
+    if (!origin || is_empty) mark = TANIST_TRY(read_restored_mark(db));
+    // A node that keeps its directory through a restore continues its history.
+    if (mark.history == history_.group()) mark = {};
+    if (!origin) origin = Origin{began, "", mark.history, mark.end};
+    if (!origin->parent.is_zero() && is_empty) {
+        const HistoryFolder parent = history_.sibling(origin->parent);
+        const Result<Origin> former = parent.read_origin();
+        if (!former && former.error().code != Errc::corrupt) return former.error();
+        if (former) take_keep(*former);
+        if (mark.end == Position{}) {
+            const Catalog files = TANIST_TRY(parent.list(HistoryFolder::Extent::recent));
+            if (const ArchivedFile* tip = files.tip()) origin->parent_end = tip->last.position;
+        }
+    }
+    if (origin->first_database.empty()) origin->first_database = origin->database;
+    origin->database = db;
+    origin->keep = keep_;
+    return history_.write_origin(*origin);
+}
+
 Status Archiver::resume(LogReader& reader) {
     Log& log = options_.primary->log;
     Lsn archived(INT64_MAX);  // a new archive has lost nothing
@@ -286,7 +311,7 @@ Status Archiver::resume(LogReader& reader) {
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
         Catalog catalog = TANIST_TRY(history_.list(extent));
         TANIST_TRY(check_key(history_, catalog, options_));
-        TANIST_TRY(ensure_origin(history_, catalog, options_.db, Epoch(control_->epoch.load())));
+        TANIST_TRY(ensure_origin(catalog));
         catalog.emptied.clear();  // a torn end is removed below, or it would stay as a branch
         std::vector<ArchivedFile> files = catalog.complete().logs;
         std::ranges::sort(files, precedes);

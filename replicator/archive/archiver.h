@@ -68,6 +68,8 @@ class Archiver {
     Status archive_log();
     static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
     static bool is_denied(const Result<bool>& read);
+    Status ensure_origin(const Catalog& catalog);
+    void take_keep(const Origin& origin);
     Status resume(LogReader& reader);
     Status skip_to_end(LogReader& reader, Lsn archived);
     bool is_of_copy(const ArchivedFile& file) const;  // any thread
@@ -99,6 +101,8 @@ class Archiver {
     std::atomic<uint64_t> inherited_{
         UINT64_MAX};  // the highest sequence before this archiver wrote
     std::atomic<bool> base_is_due_{true};
+    // The `keep` in force. The log thread sets it before it writes a file, so before any expires.
+    std::atomic<std::chrono::milliseconds> keep_{options_.settings.keep};
 
     // Log thread only.
     std::optional<Position> after_;  // the next file begins here; nothing: ask the archive

@@ -291,6 +291,7 @@ Result<LogPoint> Archiver::end_of_reading() {
 // Also chooses a history as restore_if_missing would, so that the operator sees a conflict early.
 Status Archiver::maintain_histories(const Survey& found, bool expires) {
     const UtcTime now = utc_now();
+    clock_.set_keep(keep_);
     const UtcTime horizon = clock_.horizon(found.catalog, now, boot_now());
     if (expires) TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_));
     if (expires) surveys_ = 0;

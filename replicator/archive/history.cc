@@ -179,13 +179,13 @@ Result<Origin> HistoryFolder::read_origin() const {
     origin.database = in.text(kPathBytesMax);
     if (in.left() > 0) origin.parent_end = {Epoch(in.u64()), Lsn(in.u64())};
     if (in.left() > 0) origin.first_database = in.text(kPathBytesMax);
+    if (in.left() > 0) origin.keep = std::chrono::milliseconds(in.i64());
     if (!has_content || !in.ok()) return corrupt(where(kOriginName) + " is damaged");
     // Earlier versions could write a history as its own parent.
     if (origin.parent == group_) return Origin{origin.began, origin.database, {}};
     return origin;
 }
 
-// Never encrypted: an archive can be listed without its key.
 // Credentials may allow no removal. The object then stays, and the next check replaces it.
 Status HistoryFolder::check_writable() const {
     const std::string name = to_string(group_) + "/part/writable";
@@ -194,13 +194,15 @@ Status HistoryFolder::check_writable() const {
     return ok_status();
 }
 
+// Never encrypted: an archive can be listed without its key.
 Status HistoryFolder::write_origin(const Origin& origin) const {
     Bytes content;
     ByteWriter out(content);
     out.fields(int64_t{Nanos(origin.began.time_since_epoch()).count()}, origin.parent);
     out.text(origin.database);
     out.fields(origin.parent_end.epoch.value, origin.parent_end.lsn.value);
-    if (!origin.first_database.empty()) out.text(origin.first_database);
+    out.text(origin.first_database);
+    out.fields(int64_t{origin.keep.count()});
     PartBuilder part(kBaseLevel);
     TANIST_TRY(part.add(content));
     return HistoryFolder(*store_, archive_, group_, {}).write_part(kOriginName, part);

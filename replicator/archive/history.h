@@ -18,7 +18,8 @@ struct Origin {
     std::string database;      // its path on the last primary
     GroupId parent;            // the history from which that database was restored; zero: none
     Position parent_end = {};  // the parent's end when this history began; zero: not known
-    std::string first_database = {};  // its path on the first primary; "": the same, or not known
+    std::string first_database = {};    // its path on the first primary; "": the same, or not known
+    std::chrono::milliseconds keep{0};  // of the last primary; zero: not known
     bool names(const std::string& path) const {
         return !path.empty() && (path == database || path == first_database);
     }

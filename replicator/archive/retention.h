@@ -14,6 +14,7 @@ namespace tanist {
 class RetentionClock {
   public:
     explicit RetentionClock(std::chrono::milliseconds keep) : keep_(keep) {}
+    void set_keep(std::chrono::milliseconds keep) { keep_ = keep; }
     // `today` and `now` are readings of one moment. Call at least hourly, or drift counts as a
     // jump.
     UtcTime horizon(const Catalog& recent, UtcTime today, Instant now);

@@ -158,6 +158,7 @@ Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& o
     // The shorter one would delete backups.
     const auto longer = std::max(own.archive.keep, kept.archive.keep);
     own.archive.keep = longer;
+    own.archive.is_keep_given = own.archive.is_keep_given || kept.archive.is_keep_given;
     if (!kept.archive.location || setting_text(own, "archive") == setting_text(kept, "archive"))
         return ok_status();
     own.archive.every = kept.archive.every;

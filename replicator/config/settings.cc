@@ -176,6 +176,12 @@ Status set_archive(Settings& settings, const std::string& text) {
     return ok_status();
 }
 
+Status set_keep(Settings& settings, const std::string& text) {
+    settings.archive.keep = TANIST_TRY(parse_period<kKeepCeiling>(text));
+    settings.archive.is_keep_given = true;
+    return ok_status();
+}
+
 // An election would wait until such a node has applied its log.
 Status set_apply_delay(Settings& settings, const std::string& text) {
     settings.apply_delay = TANIST_TRY(parse_at_most_month(text));
@@ -290,8 +296,9 @@ const Row kRows[] = {
      "A database that has changed is copied to the archive at least this often.", "\"1d\"",
      store<parse_period<kKeepCeiling>, &Settings::archive, &ArchiveSettings::base_every>},
     {"keep", Role::unknown, false,
-     "The archive keeps what a restore to any moment within this time needs.", "\"30d\"",
-     store<parse_period<kKeepCeiling>, &Settings::archive, &ArchiveSettings::keep>},
+     "The archive keeps what a restore to any moment within this time needs.\n"
+     "# Without this setting, a node takes over a longer value from the last primary.",
+     "\"30d\"", set_keep},
     {"restore_if_missing", Role::unknown, false,
      "If the database is missing, it is restored from the archive before it is served.", "false",
      store<parse_flag, &Settings::archive, &ArchiveSettings::restore_if_missing>},

@@ -37,6 +37,7 @@ struct ArchiveSettings {
     std::chrono::milliseconds every = std::chrono::seconds(10);
     std::chrono::milliseconds base_every = std::chrono::days(1);
     std::chrono::milliseconds keep = std::chrono::days(30);
+    bool is_keep_given = false;  // if not, a longer Origin::keep of the archive counts
     bool restore_if_missing = false;
     // A relative path starts at the directory of the database. Requires: `location`.
     Location location_for(const std::string& db) const;

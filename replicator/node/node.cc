@@ -334,6 +334,7 @@ void Node::answer_status_asks() {
         status["lacks_archive"] = !archive.location && archive.command.empty();
         status["lacks_store"] = !archive.location;
         status["lacks_command"] = archive.command.empty();
+        if (archive.is_keep_given) status["keep_ms"] = archive.keep.count();
         status["lacks_on_promote"] = options_.settings.hooks.on_promote.empty();
         status["lacks_encryption"] = !options_.settings.encrypt_at_rest;
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};

@@ -239,6 +239,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.lacks_on_promote = flag(json, "lacks_on_promote");
     into.lacks_encryption = flag(json, "lacks_encryption");
+    into.keep = std::chrono::milliseconds(number(json, "keep_ms"));
     into.problems = at(json, "problems");
     into.cannot_vote = text(json, "cannot_vote");
     into.forgot_voters = flag(json, "forgot_voters");
@@ -281,6 +282,9 @@ std::string what_successor_lacks(const Json& status, const Settings& settings,
         add(" has no on_promote, so no hook runs when it leads; give it this node's hooks");
     if (said.lacks_encryption && settings.encrypt_at_rest)
         add(" has no encrypt_at_rest, so its log is plain; give it this node's setting");
+    if (settings.archive.location && said.keep.count() > 0 && said.keep < settings.archive.keep)
+        add(" has keep = " + duration_text(said.keep) +
+            ", so it deletes older backups when it leads; give it this node's keep");
     for (const char* kind : {"failover", "settings", "encryption", "directory"}) {
         // A problem of the whole cluster is in this node's status, too.
         if (!text(said.problems, kind).empty() && !at(status, "problems").contains(kind))

@@ -70,11 +70,12 @@ struct PolledStatus {
     bool lacks_max_lag = false;     // likewise
     bool lacks_on_promote = false;
     bool lacks_encryption = false;
-    Json problems;                // by kind
-    std::string archive_problem;  // as its status has it
-    Lsn log_first;                // the first record that its log has, or will get
-    std::string cannot_vote;      // why it could not store a vote just now
-    bool forgot_voters = false;   // see Layout::forgot_voters()
+    std::chrono::milliseconds keep{0};  // its setting; zero: it takes over the primary's
+    Json problems;                      // by kind
+    std::string archive_problem;        // as its status has it
+    Lsn log_first;                      // the first record that its log has, or will get
+    std::string cannot_vote;            // why it could not store a vote just now
+    bool forgot_voters = false;         // see Layout::forgot_voters()
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;                // epoch of the newest token that the node knows

@@ -334,3 +334,42 @@ def a_base_of_a_quiet_database_blames_no_clock(lab):
     set_up(lab), commit(lab, 'a', 1), lab.stop('a'), (moment := lab.must('restore', 'archive', '--dry-run')['time'])
     start(lab, 'a', '--base-every', '1s'), eventually(lambda: len(glob.glob('archive/*/base/*.zst')) > 1)
     assert 'clock' not in str(lab.must('restore', 'archive', 'out.db', '--to-time', moment)['remarks'])
+
+
+def after_two_months(lab, node, *options):
+    """The node commits until it has made a base, and so has looked for expired files."""
+    lab.stop(node)
+    for days in 40, 60:
+        with lab.wrong_clock(days * 86400):
+            made = set(bases())
+            start(lab, node, *options), commit(lab, node, days), eventually(lambda: set(bases()) - made)
+            eventually(lambda: lab.must('status', node + '/x.db')['archive']['base'] and commit(lab, node, days)), lab.stop(node)
+
+
+def with_two_bases(lab, replicas=''):
+    set_up(lab, replicas), (first := bases()[0]), lab.stop('a'), start(lab, 'a', '--keep', '365d', '--base-every', '200ms')
+    eventually(lambda: commit(lab, 'a', 1) and len(bases()) >= 2)
+    return first
+
+
+@case
+def a_successor_without_keep_deletes_nothing_that_its_predecessor_kept(lab):
+    first = with_two_bases(lab, 'b')
+    lab.stop('a'), lab.fail_over(new='b/x.db'), after_two_months(lab, 'b')
+    assert first in bases() and 'keeps its files as long as before' in open('b.log').read()
+    with lab.wrong_clock(62 * 86400):
+        start(lab, 'b', '--keep', '30d', '--base-every', '200ms'), eventually(lambda: commit(lab, 'b', 1) and first not in bases())
+
+
+@case
+def a_restored_database_without_keep_deletes_no_history_that_its_predecessor_kept(lab):
+    first = with_two_bases(lab)
+    lab.stop('a'), shutil.rmtree('a'), os.mkdir('a'), lab.must('restore', 'archive', 'a/x.db'), lab.must('init', 'a/x.db')
+    start(lab, 'a'), lab.wait_archived('a/x.db'), after_two_months(lab, 'a')
+    assert first in bases()
+
+
+@case
+def a_switchover_warns_of_a_successor_with_a_shorter_keep(lab):
+    with_two_bases(lab, 'b'), lab.stop('b'), start(lab, 'b', '--keep', '7d')
+    eventually(lambda: 'has keep = 7d' in str(lab.tanist('switchover', 'a/x.db', '--dry-run').get('warning')))
