@@ -24,8 +24,9 @@ using LinkId = uint64_t;
 
 // The first answer on a new connection needs six round trips. Two more allow for jitter.
 constexpr Nanos first_answer_within(Nanos round_trip) { return 8 * round_trip; }
-// For a node at an unknown distance.
-constexpr Nanos kFirstAnswerPatience = first_answer_within(500ms);
+// For a node at an unknown distance. A link by satellite has a round trip of about 600 ms.
+constexpr Nanos kRoundTripLongest = 1s;
+constexpr Nanos kFirstAnswerPatience = first_answer_within(kRoundTripLongest);
 
 // Received bytes in the buffer that ZeroMQ filled. Copies share the buffer. The bytes never change
 // and live as long as any copy.

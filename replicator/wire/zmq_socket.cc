@@ -19,7 +19,7 @@ void set_common(zmq::socket_t& socket) {
     socket.set(zmq::sockopt::linger, 0);
     socket.set(zmq::sockopt::maxmsgsize,
                static_cast<int64_t>(limits::kFrameBytesMax) + kCurveBytes);
-    socket.set(zmq::sockopt::handshake_ivl, 3000);
+    socket.set(zmq::sockopt::handshake_ivl, 5000);
     socket.set(zmq::sockopt::tcp_maxrt, 5000);
     socket.set(zmq::sockopt::tcp_keepalive, 1);
     socket.set(zmq::sockopt::tcp_keepalive_idle, 10);

@@ -213,6 +213,13 @@ def a_distant_primary_is_not_taken_for_dead(lab):
 
 
 @case
+def a_replica_connects_by_satellite(lab):
+    with distant_cluster(lab, 'ab', 0.8):
+        lab.start('c'), lab.add('a', 'c'), insert(lab.waiting('a/x.db', 'applied:2'), 1)
+        assert values('c/x.db') == [1]
+
+
+@case
 def a_distant_witness_gets_its_new_key(lab):
     with distant_cluster(lab, 'abw', 0.3):
         (old := key(lab, 'w')), lab.must('keys', 'rotate', 'w'), eventually(lambda: key(lab, 'w') != old and not knows_rotation('a'))

@@ -52,9 +52,12 @@ struct ReplicaProgress::State {
     uint64_t random = 0;
     Phase phase = Phase::idle;
     SyncStep sync = SyncStep::none;
-    bool refused = false;    // the last session ended by a refusal; for the view
-    bool renew = false;      // the epoch changed: the session must say HELLO again
-    bool late = false;       // see ReplicaProgressView
+    bool refused = false;  // the last session ended by a refusal; for the view
+    bool renew = false;    // the epoch changed: the session must say HELLO again
+    bool late = false;     // see ReplicaProgressView
+    // A distant replica needs long for its WELCOME. A replica that has just refused our key needs
+    // a new attempt soon. So long and short attempts take turns, until one is answered.
+    bool is_patient = false;
     bool following = false;  // histories matched when last seen: `durable` says what it needs
     std::string reason;
     NodeKey node;
@@ -90,7 +93,11 @@ struct ReplicaProgress::State {
         out.emplace_back(std::in_place_type<Action>, std::move(action));
     }
     bool up() const { return phase == Phase::streaming || phase == Phase::syncing; }
-    Instant silent_at() const { return std::max(heard, started) + limits::kPeerSilentAfter; }
+    Instant silent_at() const {
+        const bool waits_long = phase == Phase::connecting && is_patient;
+        return std::max(heard, started) +
+               (waits_long ? kFirstAnswerPatience : limits::kPeerSilentAfter);
+    }
     Envelope envelope() const {
         Envelope made;
         made.session = session;
@@ -275,6 +282,7 @@ void ReplicaProgress::State::on_time() {
         return;
     }
     if (now >= silent_at()) {
+        if (phase == Phase::connecting) is_patient = !is_patient;
         fail(up() ? "it went silent" : "it does not answer", false);
         return;
     }
@@ -295,6 +303,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     if (!welcome.group.is_zero() && welcome.group != self.group) {
         return fail("it holds another database", true);
     }
+    is_patient = now - started > limits::kPeerSilentAfter / 2;
     node = welcome.node;
     credit = credit_at_received = welcome.credit;
     received = welcome.end.lsn;
