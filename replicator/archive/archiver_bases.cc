@@ -315,10 +315,12 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
         now - own->origin.began > kSurveysOfOverlap * survey_interval(options_.settings);
     histories_ = conflict.empty() && is_settled && &*own == &spans.back() ? all.size() : 0;
     const std::vector<const HistorySpan*> expired =
-        expired_histories(spans, *own, std::max(horizon, clock_.horizon(spans, now)));
+        expired_histories(spans, *own, std::max(horizon, clock_.horizon(spans, now)), keep_);
     if (conflict.empty() && !expired.empty()) {
         TANIST_TRY(check_base(history_, found.latest->base, damaged_));
         for (const HistorySpan* span : expired) {
+            note(NoteLevel::info, "an earlier history of the archive expires",
+                 {{"folder", span->history.where()}, {"ended", to_string(span->ended)}});
             TANIST_TRY(remove_history(span->history));
             TANIST_TRY(pause(Nanos(0)));  // a stop must not wait for thousands
         }

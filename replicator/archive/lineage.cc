@@ -123,6 +123,9 @@ void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
             if (child.origin.parent == parent.history.group() &&
                 child.origin.parent_end == parent.end && parent.end != Position{})
                 descents.emplace_back(&parent, &child);
+            // Both have gone on, so a child whose clock is ahead must not pass for the successor.
+            if (parent.outgrew(child) && child.origin.began > now)
+                child.origin.began = parent.ended - 1ms;
         }
     }
     for (const auto& [parent, child] : descents) {
@@ -271,11 +274,14 @@ const HistorySpan* original_of(const std::vector<HistorySpan>& spans, const Hist
 
 // A history stays as long as it is the only link between two that stay.
 std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
-                                                  const HistorySpan& own, UtcTime horizon) {
+                                                  const HistorySpan& own, UtcTime horizon,
+                                                  std::chrono::milliseconds keep) {
     auto kept = spans.begin();
     for (; &*kept != &own; ++kept) {
         const auto next = std::ranges::find(kept + 1, spans.end(), true, &HistorySpan::has_base);
-        const bool over = next != spans.end() && next->origin.began <= horizon &&
+        // This node may be a drill, and that history may be of an idle original.
+        const UtcTime its_horizon = horizon - std::max(kept->origin.keep - keep, 0ms);
+        const bool over = next != spans.end() && next->origin.began <= its_horizon &&
                           kept->ended <= next->origin.began;
         if (!over || kept->origin.database != own.origin.database) break;
     }

@@ -55,10 +55,11 @@ std::string describe_skipped(const std::vector<HistorySpan>& spans, const Histor
 const HistorySpan* original_of(const std::vector<HistorySpan>& spans, const HistorySpan& copy);
 
 // The histories of the same path that ended before `own` began, and that no restore to a moment
-// after `horizon` would choose. Remove them in this order. Requires: restores connect all of
-// `spans`. Pure.
+// after `horizon` would choose. That horizon is by `keep`; a history with a longer Origin::keep
+// stays longer. Remove them in this order. Requires: restores connect all of `spans`. Pure.
 std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
-                                                  const HistorySpan& own, UtcTime horizon);
+                                                  const HistorySpan& own, UtcTime horizon,
+                                                  std::chrono::milliseconds keep);
 
 // An extended attribute of a restored file says where it comes from. Some file systems keep no such
 // attributes, so restore_if_missing writes <db>-tanist/restored, too.

@@ -373,3 +373,13 @@ def a_restored_database_without_keep_deletes_no_history_that_its_predecessor_kep
 def a_switchover_warns_of_a_successor_with_a_shorter_keep(lab):
     with_two_bases(lab, 'b'), lab.stop('b'), start(lab, 'b', '--keep', '7d')
     eventually(lambda: 'has keep = 7d' in str(lab.tanist('switchover', 'a/x.db', '--dry-run').get('warning')))
+
+
+@case
+def the_doctor_passes_no_restore_that_gives_the_data_of_a_booted_clone(lab):
+    if not MAY_MOUNT:
+        raise Skipped('it must change the boot id')
+    set_up(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'c']), lab.must('init', '--keep', 'c/x.db'), os.remove('c/x.db-tanist/control')
+    pathlib.Path('c.boot').write_text(str(uuid.uuid4())), start(lab, 'c'), eventually(lambda: glob.glob('archive/*/log/*0002-*'))
+    lab.stop('c'), start(lab, 'a')
+    assert 'a clone that has booted' in str(lab.tanist('doctor', 'a/x.db'))

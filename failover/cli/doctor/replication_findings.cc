@@ -241,11 +241,18 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
 }
 
 // Asks the archive itself, so it needs no engine. This user may lack the daemon's credentials.
-void find_restore(const Layout& layout, GroupId group, const LastChange& last, Findings& findings) {
+void find_restore(const Layout& layout, const NodeFile& node, const LastChange& last,
+                  Findings& findings) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings || !settings->archive.location) return;
-    const Result<RestorePlan> plan = plan_latest(layout, *settings, group, findings);
+    const Result<RestorePlan> plan = plan_latest(layout, *settings, node.group, findings);
     const std::string archive = to_string(settings->archive.location_for(layout.db));
+    if (plan && plan->target.epoch > node.epoch) {
+        return findings.fails("restore",
+                              archive + " leads to " + to_string(plan->target) +
+                                  ", the data of a later primary or of a clone that has booted",
+                              "if this node is the rightful primary, give it another archive");
+    }
     if (plan && plan->target < last.position) {
         return findings.fails("restore",
                               archive + " lacks the commits after " + to_string(plan->target),
@@ -268,8 +275,9 @@ void find_archive(const Json& archive, Findings& findings) {
     const std::string failing = archive.value("failing", "");
     const uint64_t lost = number(archive, "lost");
     if (!failing.empty()) {
-        findings.fails("archive", failing,
-                       "the log is kept until log_bytes_max; it is tried again by itself");
+        findings.fails(
+            "archive", failing,
+            "the log is kept until log_bytes_max; a request that has failed is tried again");
     }
     if (lost > 0) {
         findings.fails(
@@ -523,7 +531,7 @@ void find_replication(const Layout& layout, Findings& findings) {
         find_replicas(layout, status, last, findings);
         find_failed_comparisons(layout, status, findings);
         find_archive(at(status, "archive"), findings);
-        find_restore(layout, node->group, last, findings);
+        find_restore(layout, *node, last, findings);
     }
     if (node->role == Role::replica) find_successors_archive(layout, node->group, findings);
     find_authority(layout, status, node->group, findings);

@@ -361,18 +361,18 @@ TEST_CASE_FIXTURE(Archive, "lineage: an abandoned line expires as a whole, from 
                                       span(4, 70, 80), span(5, 90, 95)};
     spans[3].origin.parent = group_of(1);
     using Order = std::vector<const HistorySpan*>;
-    CHECK(expired_histories(spans, spans[4], at(69)) == Order{&spans[0]});
-    CHECK(expired_histories(spans, spans[4], at(99)) ==
+    CHECK(expired_histories(spans, spans[4], at(69), 0s) == Order{&spans[0]});
+    CHECK(expired_histories(spans, spans[4], at(99), 0s) ==
           Order{&spans[2], &spans[1], &spans[0], &spans[3]});
 }
 
 TEST_CASE_FIXTURE(Archive, "lineage: a history expires when its successor reaches the horizon") {
     std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40), span(3, 50, 60)};
-    CHECK(expired_histories(spans, spans[2], at(29)).empty());
-    CHECK(expired_histories(spans, spans[2], at(49)).size() == 1);
-    CHECK(expired_histories(spans, spans[2], at(99)).size() == 2);
+    CHECK(expired_histories(spans, spans[2], at(29), 0s).empty());
+    CHECK(expired_histories(spans, spans[2], at(49), 0s).size() == 1);
+    CHECK(expired_histories(spans, spans[2], at(99), 0s).size() == 2);
     spans[2].origin.database = "/staging";
-    CHECK(expired_histories(spans, spans[2], at(99)).empty());
+    CHECK(expired_histories(spans, spans[2], at(99), 0s).empty());
 }
 
 TEST_CASE_FIXTURE(Archive, "retention: a damaged base takes the place of no other") {
@@ -415,4 +415,20 @@ TEST_CASE_FIXTURE(Archive, "format: the golden archive of version 1 is restored"
     history = open.histories.at(0).history;
     CHECK(open.histories[0].origin.database == "/srv/app.db");
     CHECK(std::string{restored(at(1)), restored(position("1:2")), restored()} == "0ac");
+}
+
+TEST_CASE_FIXTURE(Archive, "lineage: a history with a longer keep outlasts its successor's keep") {
+    std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40)};
+    spans[0].origin.keep = 100s;
+    CHECK(expired_histories(spans, spans[1], at(124), 5s).empty());
+    CHECK(expired_histories(spans, spans[1], at(125), 5s).size() == 1);
+}
+
+TEST_CASE_FIXTURE(
+    Archive, "lineage: a child whose clock is ahead does not replace a parent that has grown") {
+    std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 5000, 5100)};
+    spans[0].end = position("1:9");
+    spans[1].origin.parent_end = position("1:5");
+    order_by_descent(spans, at(1000));
+    CHECK(choose_history(spans, Latest{}).error().code == Errc::refused);
 }
