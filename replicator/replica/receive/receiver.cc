@@ -71,12 +71,13 @@ std::string Receiver::State::why_second_is_refused(const ev::Received& event, co
 
 // Refuses the HELLO and returns false, or returns true.
 bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) {
-    auto no = [&](RefuseCode code, std::string text) {
+    // `remedy` is only for the primary's operator: here it would advise against a healthy replica.
+    auto no = [&](RefuseCode code, std::string text, const std::string& remedy = "") {
         // A refused primary tries again and again, so each refusal is reported only once.
         if (text != reported_refusal) emit(act::Report{"refused " + hello.name + ": " + text});
         reported_refusal = text;
         if (hello.node != primary) refusal = {hello.name + " was refused: " + text, now};
-        refuse(event.from, event.envelope, code, std::move(text));
+        refuse(event.from, event.envelope, code, text + remedy);
         return false;
     };
     if (stopping) return no(RefuseCode::shutting_down, "this replica is shutting down");
@@ -97,13 +98,13 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
         return no(RefuseCode::protocol, "a HELLO without cluster, group or session");
     }
     if (!self.cluster.is_zero() && hello.cluster != self.cluster) {
-        return no(RefuseCode::other_cluster,
-                  "this replica belongs to another cluster; to give its data up, stop it, remove " +
-                      self.name + "-tanist, and start it again");
+        return no(
+            RefuseCode::other_cluster, "this replica belongs to another cluster",
+            "; to give its data up, stop it, remove " + self.name + "-tanist, and start it again");
     }
     if (!self.group.is_zero() && hello.group != self.group) {
-        return no(RefuseCode::other_group,
-                  "this replica holds another database; give that one its own, or remove this one");
+        return no(RefuseCode::other_group, "this replica holds another database",
+                  "; give that one its own, or remove this one");
     }
     if (event.envelope.epoch < epoch_seen) {
         return no(RefuseCode::stale_epoch,
