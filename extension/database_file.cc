@@ -499,7 +499,7 @@ Status activate_files(DatabaseFile& file) {
     if (file.active) return ok_status();
     const ActingAsOwner owner(file.layout.db);
     if (file.node_role != Role::replica) {
-        auto node = set_up_primary(file.layout);
+        auto node = set_up_primary(file.layout, SetUpBy::application);
         // The node may have become a replica since the open began.
         const Result<NodeFile> now = node.ok() ? node : find_node(file.layout);
         if (!node.ok() && (!now.ok() || now->role != Role::replica)) return node.error();

@@ -88,9 +88,13 @@ Result<std::string> place_of(const std::string& directory, const std::string& re
     // Where statx never works, no birth was recorded.
     if (birth.empty() && !recorded.empty() && !recorded.starts_with(' '))
         return unknown_birth(directory);
+    const std::string subvolume = TANIST_TRY(subvolume_of(directory));
+    // A container without an id cannot tell whether the machine is another one.
+    if (path.empty() && !birth.empty() && recorded.starts_with(birth + " ") &&
+        !are_other_subvolumes(recorded, subvolume))
+        return recorded;
     std::string start = birth + " " + std::to_string(hash64(view_of(path))) + " ";
-    if (const std::string subvolume = TANIST_TRY(subvolume_of(directory)); !subvolume.empty())
-        start += subvolume + " ";
+    if (!subvolume.empty()) start += subvolume + " ";
     // Programs of one user may see different keys (systemd's PrivateTmp). They must not rewrite the
     // node file in turns.
     if (recorded.starts_with(start) && recorded != start) return recorded;

@@ -203,13 +203,17 @@ Result<NodeFile> keep_directory(const Layout& layout) {
     return settle_or_found(layout);
 }
 
-Result<NodeFile> set_up_primary(const Layout& layout) {
+Result<NodeFile> set_up_primary(const Layout& layout, SetUpBy by) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role == Role::replica || node.role == Role::witness) {
         return refused(layout.db + " is a " + to_string(node.role) +
                        "; writes belong on its primary");
     }
     TANIST_TRY(check_place(layout));
+    // A container sees another machine or path. Its write would also race with a change of role.
+    if (by == SetUpBy::application && node.role != Role::unknown &&
+        !is_other_directory(node.place, TANIST_TRY(place_of(layout.directory, node.place))))
+        return node;
     return settle_or_found(layout);
 }
 

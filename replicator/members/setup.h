@@ -31,7 +31,9 @@ Result<NodeFile> read_set_up_node(const Layout& layout);
 Result<NodeFile> keep_directory(const Layout& layout);
 // Idempotent. A fenced primary stays fenced. refused: the node file says "replica", or as
 // refuse_copy(). invalid: as check_place().
-Result<NodeFile> set_up_primary(const Layout& layout);
+// An application records the directory's place only if the directory is new.
+enum class SetUpBy { engine, application };
+Result<NodeFile> set_up_primary(const Layout& layout, SetUpBy by = SetUpBy::engine);
 // refused: the path holds a primary, or a database that is not a replica. With `replace` such a
 // database will be overwritten; Layout::replace() keeps that permission for the first sync.
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace = false);
