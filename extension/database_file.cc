@@ -73,10 +73,21 @@ Status restore_if_missing(DatabaseFile& file) {
     return ok_status();
 }
 
+// A voter must listen. An engine that ends at once would stay as a zombie of a program that is
+// process 1.
+Status check_engine_can_serve(const DatabaseFile& file) {
+    if (!file.settings.listen.empty() || !has_voters(file.layout)) return ok_status();
+    return Error{Errc::unreachable,
+                 file.layout.named() +
+                     " elects its primary, and its daemon does not run; start: tanistd --db " +
+                     file.layout.argument() + " --listen ENDPOINT"};
+}
+
 // The open does not wait for a new daemon. If that fails, the next ensure_engine() finds out why.
 bool start_daemon_at_open(DatabaseFile& file) {
     const std::string lock = file.layout.ship_lock();
-    if (file.settings.ship == ShipHost::thread || engine_lives(lock) || engine_is_in_line(lock))
+    if (file.settings.ship == ShipHost::thread || engine_lives(lock) || engine_is_in_line(lock) ||
+        !check_engine_can_serve(file))
         return false;
     // A pool would start a daemon for each of its connections, so its second open waits.
     static std::atomic<int64_t> last_ns{-kEngineStartsWithinNs};
@@ -341,7 +352,9 @@ bool DatabaseFile::ensure_engine() {
     if (engine_is_in_line(layout.ship_lock())) return true;
     started_ns = now_ns;
     ++engine_starts;
-    if (auto started = start_engine(layout, settings.ship, own_archive); !started.ok()) {
+    Status started = check_engine_can_serve(*this);
+    if (started) started = start_engine(layout, settings.ship, own_archive);
+    if (!started) {
         engine_started_ns.fill(now_ns);
         // Logged once, not once a second.
         if (last_error != started.error().message) log_line(*this, started.error().message);

@@ -389,6 +389,13 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
         const Instant now = boot_now();
         const auto state = static_cast<EngineState>((*control)->engine_state.load());
         if (state == EngineState::draining) asked = now;
+        // systemd does not repeat a start that was refused, and a paused container may go on.
+        const bool is_silent = (*control)->engine_beat_ns.load() < asked.ns;
+        if (now - asked >= kMakesWayWithin && is_silent)
+            return Error{
+                Errc::busy,
+                "the process that serves " + layout.named() +
+                    " is paused or hangs; resume or stop it, and start this service again"};
         if (now - asked >= kMakesWayWithin || now >= give_up) break;
         if (wait_readable(stop_fd, kTurnPollEvery)) return std::unique_ptr<Node>();
     }

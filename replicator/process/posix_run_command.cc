@@ -164,6 +164,9 @@ CommandEnd follow(pid_t pid, int output, Nanos limit, const CommandWatch& watch)
         if (code || (code = end_of(pid))) {
             ended.close();
             if (open) open = read_the_rest(output, run, actions);
+            // If this daemon is process 1, the command's orphans are its children.
+            while (::waitpid(-pid, nullptr, WNOHANG) > 0) {
+            }
             const bool has_survivors = ::kill(-pid, 0) == 0;
             append(actions, run.step(command_event::Ended{*code, has_survivors}, boot_now()));
         } else {

@@ -75,7 +75,8 @@ std::string why_silent(const Control& control, const Layout& layout, Role role) 
     const Nanos silence = now - Instant{control->engine_beat_ns.load()};
     if (silence < kSilentAfter) return role == Role::primary ? why_unshipped(control, now) : "";
     const std::string remedy =
-        "`kill -CONT " + std::to_string(process) + "` lets a stopped one go on";
+        "`kill -CONT " + std::to_string(process) +
+        "` lets a stopped one go on, but not a paused container or a frozen disk";
     if (const std::string work = long_work(control, layout, role); !work.empty()) {
         return process_of(control) + " has reported" + nothing_for(silence) +
                ", and replication waits; it may be " + work +

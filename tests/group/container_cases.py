@@ -1,0 +1,71 @@
+"""An application or a daemon runs in a container, which sees the node in its own way."""
+import signal
+
+from groups import *
+from witness_cases import takes_writes
+
+A = 'a/x.db'
+AS_PROCESS_1 = ['unshare', '-pf', '--kill-child', '--mount-proc']
+WITHOUT_MACHINE_ID = ['unshare', '-m', 'sh', '-c', '[ ! -e /etc/machine-id ] || mount --bind /dev/null /etc/machine-id; exec "$@"', '-']
+
+
+def need_containers():
+    if not MAY_MOUNT:
+        raise Skipped('it must make a container')
+
+
+def in_container(lab, container, script):
+    need_containers()
+    return subprocess.check_output([*container, sys.executable, '-c', 'import glob, sqlite3\n' + script], text=True,
+                                   env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so'))
+
+
+def start_in(lab, container, *options):
+    need_containers()
+    outer = lab.spawn([*container, lab.build + '/tanistd', '--db', 'a/', '--listen', lab.endpoint('a'), *options], 'a.log', stdout=subprocess.PIPE)
+    assert ' ready' in outer.stdout.readline()
+    return outer
+
+
+def zombies_below(process):
+    children = ' '.join(path.read_text() for path in pathlib.Path(f'/proc/{process}/task').glob('*/children')).split()
+    return [child for child in children if ') Z' in pathlib.Path(f'/proc/{child}/stat').read_text()]
+
+
+def node_file():
+    return pathlib.Path('a/.group-tanist/node').read_text()
+
+
+@case
+def an_application_at_another_path_does_not_move_its_node(lab):
+    create(A), lab.cluster(), os.mkdir('data'), (before := node_file())
+    in_container(lab, ['unshare', '-m', 'sh', '-c', 'mount --bind a data; exec "$@"', '-'], "sqlite3.connect('data/x.db').executescript('INSERT INTO t VALUES(1)')")
+    shows('b/x.db', 1)
+    assert node_file() == before
+
+
+@case
+def a_daemon_without_a_machine_id_does_not_move_its_node(lab):
+    create(A), lab.cluster(), lab.stop('a'), (before := node_file())
+    start_in(lab, WITHOUT_MACHINE_ID), lab.streams('a')
+    assert node_file() == before
+
+
+@case
+def process_1_gets_no_zombies_while_its_voter_is_down(lab):
+    create(A), lab.cluster('abw', *AUTOMATIC), takes_writes(lab, 'a'), lab.kill('a')
+    assert in_container(lab, AS_PROCESS_1, """for _ in range(20): (db := sqlite3.connect('a/x.db')).execute('SELECT * FROM t').fetchall(), db.close()
+print(len(glob.glob('/proc/[0-9]*')))""") == '1\n'
+
+
+@case
+def a_daemon_that_is_process_1_leaves_no_zombie_of_a_late_hook(lab):
+    create(A), lab.cluster(), lab.stop('a'), (outer := start_in(lab, AS_PROCESS_1, '--on-fence', 'sleep 99 | sleep 99', '--hook-timeout', '50ms'))
+    lab.must('fence', 'a'), eventually(lambda: 'hook ended' in open('a.log').read())
+    eventually(lambda: not zombies_below(pathlib.Path(f'/proc/{outer.pid}/task/{outer.pid}/children').read_text().strip()))
+
+
+@case
+def a_service_beside_a_paused_engine_ends_so_that_systemd_tries_again(lab):
+    create(A), lab.cluster(), lab.nodes['a'].send_signal(signal.SIGSTOP)
+    assert subprocess.run([lab.build + '/tanistd', '--db', 'a/'], capture_output=True).returncode not in (0, 2, 3)
