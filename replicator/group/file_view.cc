@@ -106,6 +106,7 @@ Status FileView::refresh() {
     if (place_.wal.max_frame == 0) TANIST_TRY(read_file_state(users));
     place_.in_rollback_mode = !is_wal_mode_;
     indexed_after_ = place_.wal.max_frame;
+    if (place_.wal.max_frame != 0) TANIST_TRY(leave_out_unused_pages());
     const Result<FileStamp> after = stamp_of(path_);
     if (!after || after->inode != stamp->inode) return changed();
     place_.stamp_counts = *after == *stamp && !is_recent(*stamp, clock_ns);
@@ -171,6 +172,17 @@ Status FileView::read_wal_state() {
     page_bytes_ = TANIST_TRY(read_wal_header()).page_bytes;
     pages_ = place_.wal.db_pages;
     if (const auto identity = identity_of(wal_)) place_.wal_identity = *identity;
+    return ok_status();
+}
+
+// See used_pages_in(). The file's own header spares most files the search for page 1 in the WAL.
+Status FileView::leave_out_unused_pages() {
+    DatabaseHeader header{};
+    if (bytes() >= place_.stamp.bytes + page_bytes_) return ok_status();
+    TANIST_TRY(peek(0, header));
+    if (used_pages_in(header).value_or(pages_) >= pages_) return ok_status();
+    TANIST_TRY(read_after(place_.backfilled, 1, header));
+    pages_ = std::min(pages_, used_pages_in(header).value_or(pages_));
     return ok_status();
 }
 
@@ -256,11 +268,6 @@ bool FileView::continues(const FilePlace& known) const {
     if (then.salt == WalSalt{} || then.salt != place_.wal.salt) return false;
     return then.max_frame == 0 ||
            (then.max_frame <= place_.wal.max_frame && has_last_frame_of(then));
-}
-
-bool FileView::has_last_frame_of(const WalIndexHeader& wal) const {
-    const auto last = wal.max_frame == 0 ? std::nullopt : frame_header(wal.max_frame);
-    return last && last->checksum == wal.frame_checksum;
 }
 
 // Without powersafe overwrite, SQLite repeats a commit's last frame up to the sector's end.
@@ -367,11 +374,6 @@ Status FileView::read_after(uint32_t frame, uint32_t pgno, MutableBytes image) {
     }
     std::ranges::fill(image.subspan(TANIST_TRY(read_in_file(pgno, image))), 0);
     return ok_status();
-}
-
-Result<size_t> FileView::read_in_file(uint32_t pgno, MutableBytes image) {
-    file_was_read_ = true;
-    return peek(uint64_t{pgno - 1} * page_bytes_, image);
 }
 
 Status FileView::read(uint32_t pgno, MutableBytes image) {

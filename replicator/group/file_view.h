@@ -97,7 +97,10 @@ class FileView {
     // Also takes a frame that was written back. Page 1 keeps its versions.
     Status read_stored(uint32_t pgno, MutableBytes image) { return read_after(0, pgno, image); }
     // Ignores the WAL. Returns the number of bytes that the file has.
-    Result<size_t> read_in_file(uint32_t pgno, MutableBytes image);
+    Result<size_t> read_in_file(uint32_t pgno, MutableBytes image) {
+        file_was_read_ = true;
+        return peek(uint64_t{pgno - 1} * page_bytes_, image);
+    }
     // The same, but check() does not cover it. So the bytes may be of a later state.
     Result<size_t> peek(uint64_t at, MutableBytes out) { return reader_.read_at(file_, at, out); }
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
@@ -144,6 +147,7 @@ class FileView {
     Status read_wal(uint64_t at, MutableBytes out) const;
     Result<WalHeader> read_wal_header() const;  // busy: it is not that of `place_`
     Status read_wal_state();
+    Status leave_out_unused_pages();
     Status read_file_state(LockKind users);
     Status read_index(FilePlace& place) const;
     Status index_after(uint32_t frame);
@@ -151,7 +155,10 @@ class FileView {
     std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
     bool continues(const FilePlace& known) const;
     bool is_padding(uint32_t frame) const;
-    bool has_last_frame_of(const WalIndexHeader& wal) const;
+    bool has_last_frame_of(const WalIndexHeader& wal) const {
+        const auto last = wal.max_frame == 0 ? std::nullopt : frame_header(wal.max_frame);
+        return last && last->checksum == wal.frame_checksum;
+    }
     bool restarts(const FilePlace& known, PageList& pages) const;
     bool is_checkpointed(const FilePlace& known, bool has_later_frames) const;
     bool is_connected() const;

@@ -139,3 +139,10 @@ select = db.execute('SELECT * FROM u'); sqlite3.connect('{A}').execute('CREATE T
 try: db.execute('INSERT INTO t VALUES(1)')
 except sqlite3.Error: pass""")
     assert values(A) == [1]
+
+
+@case
+def a_group_ships_no_unused_chunk(lab):
+    create(A), subprocess.check_output(['sqlite3', A, '.filectrl chunk_size 8000000', 'INSERT INTO ballast VALUES(randomblob(30000))'])
+    lab.cluster(), insert(lab.waiting(A, 'applied:1'), 1), become_equal('a', 'b')
+    assert os.path.getsize(A) >= 8e6 and sum(map(os.path.getsize, glob.glob(B + '*'))) < 1e6 and not lab.must('verify', 'a')['files']['differing']
