@@ -163,12 +163,12 @@ std::string setting_not_in_force(const failover::Config& config, const Settings&
                                                                                     : "";
 }
 
-Result<failover::Config> found_voters(const MemberList& list, const GroupId& group,
+Result<failover::Config> found_voters(const MemberList& list, const GroupId& group, Epoch epoch,
                                       const Settings& settings) {
     failover::Config config;
     config.cluster = list.cluster;
     config.group = group;
-    config.id = {Epoch(0), 1};
+    config.id = {epoch, 1};  // above every list that `forget-voters` has left on an absent node
     config.timing = timing_of(settings);
     for (const Member& member : list.others({}))
         config = with_voter(config, {}, voter_of(member, list));

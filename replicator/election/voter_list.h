@@ -53,8 +53,9 @@ std::string setting_not_in_force(const failover::Config& config, const Settings&
 // True if the last primary does not listen, so it is no voter of a manual group.
 bool is_primary_outside(const MemberList& list, const NodeKey& self);
 
-// Returns the first list of a group. refused: the message has the reason.
-Result<failover::Config> found_voters(const MemberList& list, const GroupId& group,
+// Returns the first list of a group, whose founder leads `epoch`. refused: the message has the
+// reason.
+Result<failover::Config> found_voters(const MemberList& list, const GroupId& group, Epoch epoch,
                                       const Settings& settings);
 
 }  // namespace tanist

@@ -189,7 +189,8 @@ Status Elections::found() {
         if (answers_.at(member.endpoint).facts.node != member.key)
             return Error{Errc::busy, member.name + " does not use its new key yet"};
     }
-    const auto config = TANIST_TRY(found_voters(list_, role_.file().group, site_.settings));
+    const auto config =
+        TANIST_TRY(found_voters(list_, role_.file().group, role_.file().epoch, site_.settings));
     if (!config.votes(self_))
         return Error{Errc::busy, "the member list lacks this node's address or key"};
     const auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);

@@ -182,7 +182,8 @@ TEST_CASE_FIXTURE(KeyedNodes,
     REQUIRE(eventually([&] { return read_member_list(c)->others({}).size() == 3; }));
     for (const char* name : {"a", "b"}) daemons[name].kill();
     MemberList list = *read_member_list(Layout(db("a")));
-    list.voters = failover::encode(*found_voters(list, read_node_file(c.node())->group, {}));
+    list.voters =
+        failover::encode(*found_voters(list, read_node_file(c.node())->group, Epoch(0), {}));
     sign_list(list, identity("a"));
     Visitor b(identity("b"), {identity("c").key(), endpoints["c"], {}});
     b.say(Voters{identity("b").key(), encode_member_list(list)});

@@ -33,7 +33,7 @@ Member voter(uint8_t first, bool witness = false) {
 Result<Config> found(const Settings& settings, std::vector<Member> voters) {
     MemberList list;
     list.nodes = std::move(voters);
-    return found_voters(list, {}, settings);
+    return found_voters(list, {}, Epoch(0), settings);
 }
 
 Settings waits_for(const std::string& ack) {
