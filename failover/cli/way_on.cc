@@ -4,6 +4,7 @@
 #include <cctype>
 #include <tuple>
 
+#include "failover/core/values/epoch_parts.h"
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/node_file.h"
@@ -229,6 +230,15 @@ Json way_to_rejoin(const Layout& layout, const MemberList& list, const Asked& se
     if (self.said.votes && !other.said.votes && other.said.open) {
         return way(other.name + " leads without voters; stop this tanistd, and before its start",
                    self, "members forget-voters", "");
+    }
+    for (const auto& [old, forced] : {std::pair(&self, &other), std::pair(&other, &self)}) {
+        if (old->said.votes && !forced->said.votes &&
+            failover::is_of_later_generation(
+                forced->said.log_end.epoch, std::max(old->said.log_end.epoch, old->said.elected))) {
+            return way(forced->name + " has gone on without voters; stop the tanistd of " +
+                           old->name + ", and before its start",
+                       *old, "members forget-voters", "");
+        }
     }
     if (other.said.role != "replica" || other.said.sessions.empty() || !other.may_lead ||
         !list.has_keys() || other.said.list <= self.said.list)

@@ -189,6 +189,17 @@ bool FailoverHost::has_heard_of_force(Instant since) const {
     return at >= since && failover::is_of_later_generation(epoch, node_->voter().promised());
 }
 
+// Such a primary and its replicas refuse without a list. If this node learned their epoch, it
+// would count past it: see Node::was_forced_since().
+bool FailoverHost::takes_as_news_of_force(const failover::event::Received& received) {
+    const auto* refuse = std::get_if<failover::Refuse>(&received.message);
+    if (manual() || refuse == nullptr || refuse->config != failover::ConfigId{} ||
+        !failover::is_of_later_generation(refuse->promised, node_->voter().promised()))
+        return false;
+    if (link_->members().may_lead(received.from)) epoch_guard_.hear_of(refuse->promised);
+    return true;
+}
+
 // Voters that a forced promotion left out may return together, as a majority of their old list.
 // They must not elect a second primary while they can reach the first.
 void FailoverHost::decide_whether_to_stand(Instant now) {
@@ -226,7 +237,8 @@ void FailoverHost::take_inbox() {
     for (failover::Event& input : std::exchange(deferred_, {})) {
         if (const auto* received = std::get_if<failover::event::Received>(&input)) {
             link_->heard(received->from, boot_now());
-            if (is_needless_candidacy(*received, boot_now())) continue;
+            if (is_needless_candidacy(*received, boot_now()) || takes_as_news_of_force(*received))
+                continue;
         }
         if (!step(input)) deferred_.push_back(std::move(input));
     }

@@ -81,6 +81,7 @@ class FailoverHost {
   private:
     void run();
     bool has_heard_of_force(Instant since) const;
+    bool takes_as_news_of_force(const failover::event::Received& received);
     void decide_whether_to_stand(Instant now);
     bool is_needless_candidacy(const failover::event::Received& received, Instant now);
     void take_inbox();

@@ -112,8 +112,14 @@ Status Elections::check_answer(const Member& member) const {
                        " has no key, so this node would take no vote of it; see docs/security.md, "
                        "\"From one machine to several\"");
     const auto said = answers_.find(member.endpoint);
-    if (said == answers_.end() || boot_now() - said->second.at > kFreshAnswer)
-        return Error{Errc::unreachable, member.name + " does not answer"};
+    if (said == answers_.end() || boot_now() - said->second.at > kFreshAnswer) {
+        // A member that refuses is asked seldom.
+        const PeerReport report = site_.control.peer_at(member.endpoint).value_or(PeerReport{});
+        return Error{Errc::unreachable,
+                     member.name + (report.state == PeerState::refused
+                                        ? " refuses this primary; see `tanist status` there"
+                                        : " does not answer")};
+    }
     if (!member.holds(said->second.facts.node)) {
         return refused(member.name +
                        " answers with the key of another member; remove one of the two");

@@ -54,7 +54,8 @@ void ShipLoop::show_doubt() {
             ? ""
             : endpoint +
                   " refuses this node's key or knows a later epoch, so two primaries may take "
-                  "writes; compare `tanist status` on both, and stop the outdated side");
+                  "writes; compare `tanist status` on both; stop an outdated primary, or follow "
+                  "the way on of a replica");
 }
 
 void ShipLoop::publish_views() {

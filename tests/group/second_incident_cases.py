@@ -47,3 +47,28 @@ def returning_voters_depose_no_forced_primary_that_has_forgotten_them(lab):
 def a_primary_names_a_member_that_does_not_know_its_key(lab):
     keyed_cluster(lab, 'abc'), lab.kill('c'), lab.start('d'), lab.add('a', 'd'), lab.streams('a', 2), switch_over(lab, 'a', 'd')
     lab.kill('a', 'b'), lab.start('c'), notices(lab, 'd', 'two primaries may take writes')
+
+
+def force_without_voters(lab, followers):
+    """All five voters die. c and its followers forget them, and c is forced."""
+    keyed_cluster(lab, 'abcde', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(voters(lab, node) == 5 for node in 'abcde')), takes_writes(lab, 'a')
+    lab.kill(*'abcde'), [(lab.must('members', 'forget-voters', node), lab.start(node)) for node in 'c' + followers]
+    lab.must('promote', 'c', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'), eventually(lambda: not commit_in(lab, 'c', '1s'))
+
+
+@case
+def returning_voters_count_past_no_epoch_that_a_replica_without_voters_names(lab):
+    force_without_voters(lab, 'd'), insert(lab.waiting('c/x.db'), 4711), lab.kill('c'), [lab.start(node) for node in 'abe']
+    for _ in 'abe':
+        way = eventually(lambda: 'forget-voters' in str(way := lab.must('status', 'd')['way_on']) and way)
+        lab.stop(old := way['command'][-1]), lab.must('members', 'forget-voters', old), lab.start(old)
+    lab.must('promote', 'd', '--yes'), eventually(lambda: 4711 in values('a/x.db'))
+
+
+@case
+def a_member_that_is_added_again_brings_no_forgotten_voters_back(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC), takes_writes(lab, 'a'), lab.start('d'), lab.add('a', 'd'), eventually(lambda: voters(lab, 'c') == 4)
+    takes_writes(lab, 'a'), lab.streams('a', 3), (old := failover(lab, 'c')['config']), lab.kill(*'abcd')
+    [lab.must('members', 'forget-voters', node) for node in 'abd'], [lab.start(node) for node in 'abd'], lab.must('members', 'remove', 'a', 'c')
+    eventually(lambda: voters(lab, 'b') == 3)
+    assert [*map(int, failover(lab, 'b')['config'].split('.'))] > [*map(int, old.split('.'))]
