@@ -512,7 +512,7 @@ Status activate_files(DatabaseFile& file) {
     if (file.active) return ok_status();
     const ActingAsOwner owner(file.layout.db);
     if (file.node_role != Role::replica) {
-        auto node = set_up_primary(file.layout, SetUpBy::application);
+        auto node = set_up_primary(file.layout);
         // The node may have become a replica since the open began.
         const Result<NodeFile> now = node.ok() ? node : find_node(file.layout);
         if (!node.ok() && (!now.ok() || now->role != Role::replica)) return node.error();
@@ -523,6 +523,8 @@ Status activate_files(DatabaseFile& file) {
     if (file.node_role != Role::replica) {
         TANIST_TRY(members ? add_given_replicas(file, *members) : members.error());
         TANIST_TRY(keep_archive_settings(file));
+        const std::string unseen = describe_unseen_directory(file.layout, file.name_in_group);
+        if (!unseen.empty()) log_line(file, unseen);
     }
     // A connection is present in every role, because the role may change while it is idle.
     auto control = Control::open(file.layout.control(), true, true);

@@ -80,6 +80,10 @@ std::optional<GroupFile> find_group(const Layout& file);
 // mark for it, and does not lie below the group's directory. A writer there would obey no rule.
 Status refuse_hidden_group(const Layout& file);
 
+// For a file of a primary's group. "" unless its directory lacks the group's mark, and the daemon
+// has recorded another directory under that name.
+std::string describe_unseen_directory(const Layout& group, const std::string& name);
+
 // For a file without a group or a node. refused: the name that a program gave is in a group's
 // patterns, and leads to the file by a link. The program expects a replication that it does not
 // get.

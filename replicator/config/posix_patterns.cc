@@ -406,6 +406,20 @@ Status refuse_hidden_group(const Layout& file) {
                    "group's directory, or, if it has left the group, remove " + path);
 }
 
+std::string describe_unseen_directory(const Layout& group, const std::string& name) {
+    const std::string directory = directory_part(name), path = group.path_of(directory);
+    if (directory.empty() || path_exists(path + kMark)) return "";
+    const Result<NameSet> recorded = read_names(group.directories());
+    const std::string here = directory + birth_of(path);
+    const auto is_other = [&](const std::string& entry) {
+        return directory_part(entry) == directory && !entry.starts_with(here);
+    };
+    if (!recorded || std::ranges::none_of(*recorded, is_other)) return "";
+    return "this program sees another " + path +
+           " than the daemon did; unless that directory was just replaced, its commits reach no "
+           "replica: give both the same mounts";
+}
+
 Status refuse_link_out_of_group(const std::string& given_name, const Layout& file) {
     const std::vector<std::string> names = names_on_the_way(given_name);
     if (names.back() != file.db) return ok_status();  // the name of some other open

@@ -86,7 +86,13 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     if (opened) keep_private(*opened);
     const Status trusted = opened ? opened->check_trusted() : opened.error();
     if (trusted) return {DirectoryTrust::ours, ""};
-    if (trusted.error().code == Errc::not_found) return {};
+    if (trusted.error().code == Errc::not_found) {
+        const std::string target = link_target(directory);
+        if (target.empty()) return {};
+        return {DirectoryTrust::refused, directory + " is a link to " + target +
+                                             ", which is missing here; mount that directory, also "
+                                             "in a container, or remove the link"};
+    }
     // Nothing in the directory is read. The rest decides what to tell the user.
     const Result<FileStat> found = stat_path(directory);
     const uint32_t directory_owner = found ? found->owner : 0;

@@ -55,12 +55,28 @@ NodeFile new_node(Role role) {
     return fresh;
 }
 
+// Only a service listens.
+bool has_had_service(const Layout& layout) {
+    const Result<Identity> self = Identity::load(layout.identity());
+    const Result<MemberList> list = read_member_list(layout);
+    const Member* own = self && list ? list->node_of(self->key()) : nullptr;
+    return own != nullptr && !own->endpoint.empty();
+}
+
+bool must_record(const Layout& layout, const NodeFile& node, const std::string& place, Viewer by) {
+    return node.place != place &&
+           (node.place.empty() || is_other_directory(node.place, place) || by == Viewer::service ||
+            (by == Viewer::engine && !has_had_service(layout)));
+}
+
 // The lock prevents two processes that first use a database at the same time from creating two
 // group ids.
-Result<NodeFile> settle_or_found(const Layout& layout) {
+Result<NodeFile> settle_or_found(const Layout& layout, Viewer by) {
     Result<NodeFile> node = read_node_file(layout.node());
     // Most opens change nothing. With the lock, one stopped program would hold up all others.
-    if (node && node->place == TANIST_TRY(place_of(layout.directory, node->place))) return node;
+    if (node &&
+        !must_record(layout, *node, TANIST_TRY(place_of(layout.directory, node->place)), by))
+        return node;
     File lock = TANIST_TRY(lock_directory(layout.directory));
     node = read_node_file(layout.node());
     if (node) return settle(layout, std::move(*node));
@@ -198,23 +214,19 @@ Result<NodeFile> find_node(const Layout& layout) {
     return NodeFile{};
 }
 
-Result<NodeFile> keep_directory(const Layout& layout) {
+Result<NodeFile> keep_directory(const Layout& layout, Viewer by) {
     TANIST_TRY(check_directory(layout.db, layout.directory));
-    return settle_or_found(layout);
+    return settle_or_found(layout, by);
 }
 
-Result<NodeFile> set_up_primary(const Layout& layout, SetUpBy by) {
+Result<NodeFile> set_up_primary(const Layout& layout, Viewer by) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role == Role::replica || node.role == Role::witness) {
         return refused(layout.db + " is a " + to_string(node.role) +
                        "; writes belong on its primary");
     }
     TANIST_TRY(check_place(layout));
-    // A container sees another machine or path. Its write would also race with a change of role.
-    if (by == SetUpBy::application && node.role != Role::unknown &&
-        !is_other_directory(node.place, TANIST_TRY(place_of(layout.directory, node.place))))
-        return node;
-    return settle_or_found(layout);
+    return settle_or_found(layout, by);
 }
 
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {

@@ -26,14 +26,19 @@ Result<std::string> set_copy_aside(const Layout& layout);
 Result<NodeFile> find_node(const Layout& layout);
 // The node file. not_found: the message says how to set the database up.
 Result<NodeFile> read_set_up_node(const Layout& layout);
+// A container sees the same directory at another path, or on another machine. A node that records
+// such a view counts as moved, and takes its next power cut for a restore. So only one view counts.
+enum class Viewer {
+    service,  // or an operator's order; its view is recorded
+    engine,   // one that a program has started; its view counts if the node never had a service
+    other     // it records only a directory that was made anew
+};
 // Accepts the directory on the operator's order: it was moved, or its settings were written before
 // the set-up. Without a node file, a new primary begins with it.
-Result<NodeFile> keep_directory(const Layout& layout);
+Result<NodeFile> keep_directory(const Layout& layout, Viewer by = Viewer::service);
 // Idempotent. A fenced primary stays fenced. refused: the node file says "replica", or as
 // refuse_copy(). invalid: as check_place().
-// An application records the directory's place only if the directory is new.
-enum class SetUpBy { engine, application };
-Result<NodeFile> set_up_primary(const Layout& layout, SetUpBy by = SetUpBy::engine);
+Result<NodeFile> set_up_primary(const Layout& layout, Viewer by = Viewer::other);
 // refused: the path holds a primary, or a database that is not a replica. With `replace` such a
 // database will be overwritten; Layout::replace() keeps that permission for the first sync.
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace = false);

@@ -84,7 +84,9 @@ Status Node::open() {
     if (found && found->role != Role::replica) TANIST_TRY(refuse_copy(layout_, *found));
     if (fresh || found->role == Role::replica) found = set_up_replica(layout_, options_.replace);
     if (found && found->role == Role::witness) found = set_up_witness(layout_);
-    if (found && found->role != Role::replica) found = keep_directory(layout_);  // notes a restore
+    const Viewer by = options_.stands_in ? Viewer::engine : Viewer::service;
+    if (found && found->role != Role::replica)
+        found = keep_directory(layout_, by);  // notes a restore
     if (!found) return std::move(found).error();
     if (options_.replace)
         note(NoteLevel::warning, "remove --replace after the first sync: a primary refuses it");

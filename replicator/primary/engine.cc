@@ -149,7 +149,8 @@ Status Engine::State::open(const SqliteApi& api) {
     if (options.host == nullptr && layout.is_group())
         return invalid("the engine of a group cannot run in a thread; start: tanistd --db " +
                        layout.argument());
-    auto made = TANIST_TRY(set_up_primary(layout));
+    auto made =
+        TANIST_TRY(set_up_primary(layout, options.stands_in ? Viewer::engine : Viewer::service));
     if (options.host == nullptr && has_voters(layout)) {
         return Error{Errc::refused, layout.db +
                                         " is a member of a group that elects its primary, "

@@ -1,6 +1,7 @@
 #include "replicator/store/store.h"
 
 #include <atomic>
+#include <filesystem>
 
 #include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
@@ -114,7 +115,12 @@ class DirectoryStore final : public Store {
         const std::string disk = disk_of(root_);
         const Result<Bytes> bytes = read_if_there(disk_note_, kDiskNoteBytesMax);
         const std::string noted = bytes ? std::string(bytes->begin(), bytes->end()) : "";
-        const std::string now = root_ + "\n" + disk + "\n";
+        // A relative setting leads elsewhere in a container that has the database at another path.
+        const std::string way =
+            "\n" +
+            std::filesystem::path(root_).lexically_relative(directory_of(disk_note_)).string() +
+            "\n";
+        const std::string now = root_ + "\n" + disk + way;
         if (noted == now) {
             disk_note_fails_.store(false);
             return ok_status();
@@ -132,7 +138,7 @@ class DirectoryStore final : public Store {
             }
         } else if (!bytes) {
             return bytes.error();
-        } else if (noted.starts_with(root_ + "\n") ||
+        } else if (noted.starts_with(root_ + "\n") || noted.ends_with(way) ||
                    (std::ranges::count(noted, '\n') < 2 && path_exists(disk_note_))) {
             return Error{Errc::io, root_ +
                                        " has lost its files, and its disk seems to be another; "

@@ -69,3 +69,32 @@ def a_daemon_that_is_process_1_leaves_no_zombie_of_a_late_hook(lab):
 def a_service_beside_a_paused_engine_ends_so_that_systemd_tries_again(lab):
     create(A), lab.cluster(), lab.nodes['a'].send_signal(signal.SIGSTOP)
     assert subprocess.run([lab.build + '/tanistd', '--db', 'a/'], capture_output=True).returncode not in (0, 2, 3)
+
+
+@case
+def neither_init_nor_an_engine_at_another_path_moves_the_node_of_a_service(lab):
+    create(A), lab.cluster(), lab.stop('a'), os.mkdir('data'), (before := node_file()), lab.mount('data', '--bind', 'a'), lab.must('init', 'data')
+    engine = lab.spawn([lab.build + '/tanistd', '--engine', '--db', 'data/'], 'a.log')
+    run(A, 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1), engine.terminate(), engine.wait()
+    assert node_file() == before
+
+
+@case
+def a_link_to_a_missing_directory_turns_no_replication_off(lab):
+    create(A), os.symlink('/not-mounted/x.db-tanist', A + '-tanist')
+    assert why_not_opened(lab, A) and values(A) == []
+
+
+@case
+def a_relative_archive_begins_no_second_one_at_another_path(lab):
+    create(A), lab.must('init', A), lab.serve('a', '--db', A, '--archive', 'kept'), lab.wait_archived(A), lab.stop('a')
+    lab.mount('box/a', '--bind', 'a'), lab.serve('a', '--db', 'box/' + A, '--archive', 'box/kept')
+    eventually(lambda: 'mount the disk' in str(lab.must('status', 'box/' + A)['problem']))
+    assert not glob.glob('box/kept/*')
+
+
+@case
+def the_status_names_a_subdirectory_that_only_the_application_sees(lab):
+    os.mkdir('a/tenants'), create('a/tenants/x.db'), os.mkdir('volume'), lab.must('init', 'a', '--pattern', 'tenants/*.db'), lab.cluster()
+    in_container(lab, ['unshare', '-m', 'sh', '-c', 'mount --bind volume a/tenants; exec "$@"', '-'], "sqlite3.connect('a/tenants/y.db').execute('CREATE TABLE t(v)')")
+    assert 'give both the same mounts' in str(lab.must('status', 'a'))

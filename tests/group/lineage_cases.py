@@ -133,9 +133,11 @@ def live_briefly(lab, *days):
 
 @case
 def lineage_expires_after_a_restore_from_an_earlier_history(lab):
-    create('a/x.db', 1), lab.must('init', 'a/x.db'), (old := live_briefly(lab, -3, -2, -1))
-    lab.must('restore', old[0], 'a/x.db'), lab.must('init', 'a/x.db'), start(lab, 'a', '--keep', '1s')
-    eventually(lambda: not any(map(os.path.exists, old)))
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), (old := live_briefly(lab, -43, -42, -41))
+    lab.must('restore', old[0], 'a/x.db'), lab.must('init', 'a/x.db')
+    with lab.wrong_clock(-40 * 86400):
+        start(lab, 'a'), lab.wait_archived('a/x.db'), lab.stop('a')
+    start(lab, 'a', '--keep', '1s'), eventually(lambda: not any(map(os.path.exists, old)))
     assert restored(lab) == [1]
 
 
@@ -220,7 +222,8 @@ def serve_filled(lab, *options):
 
 
 def move_to_new_machine(lab, *options):
-    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), os.rename('a', 'old'), os.mkdir('a'), serve_filled(lab, *options), commit(lab, 'a', 2)
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), start(lab, 'a', *options), lab.wait_archived('a/x.db'), lab.stop('a')
+    os.rename('a', 'old'), os.mkdir('a'), serve_filled(lab, *options), commit(lab, 'a', 2)
 
 
 def remove_database():

@@ -391,7 +391,7 @@ TEST_CASE_FIXTURE(Archived, "archive: a setting that the running engine lacks is
 TEST_CASE_FIXTURE(Archived, "restore_if_missing: tanistd fills one empty machine after the other") {
     fs::create_directory(archive);
     // A machine that is lost while it removes a history may leave that folder without data.
-    for (const char* keep : {"1h", "1h", "200ms"}) {
+    for (const char* keep : {"2s", "2s", "200ms"}) {
         lose_machine();
         start({"--restore-if-missing", "true", "--keep", keep});
         REQUIRE(program("CREATE TABLE IF NOT EXISTS t(x)").code == 0);
