@@ -231,6 +231,8 @@ Result<NodeFile> set_up_primary(const Layout& layout, Viewer by) {
 
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     const NodeFile node = TANIST_TRY(find_node(layout));
+    // The consent is for the file that is there, and not for one that a program makes later.
+    replace = replace && path_exists(layout.db);
     if (node.role == Role::replica) {
         if (replace) TANIST_TRY(replace_file(layout.replace(), {}));
         return settle(layout, node);

@@ -56,6 +56,13 @@ def a_file_without_data_of_its_own_stops_no_first_sync(lab):
 
 
 @case
+def replace_at_an_empty_path_gives_no_later_database_up(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'b', '--replace'), lab.stop('b'), start(lab, 'b'), create(B, 7)
+    lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: FOREIGN in lab.problems(B))
+    assert values(B) == [7]
+
+
+@case
 def one_start_with_replace_allows_a_later_first_sync(lab):
     create(A, 1), os.mkdir('b'), create(B, 7, page=1024), lab.must('init', A), start(lab, 'b', '--replace'), lab.stop('b'), start(lab, 'b')
     lab.add(A, 'b'), start(lab, 'a'), shows(B, 1)
