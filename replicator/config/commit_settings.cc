@@ -155,17 +155,17 @@ Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& o
     if (kept.encrypt_at_rest && !std::exchange(own.encrypt_at_rest, true))
         note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");
     if (!kept.encrypt_at_rest_key.empty()) own.encrypt_at_rest_key = kept.encrypt_at_rest_key;
-    // The shorter one would delete backups.
-    const auto longer = std::max(own.archive.keep, kept.archive.keep);
-    own.archive.keep = longer;
-    own.archive.is_keep_given = own.archive.is_keep_given || kept.archive.is_keep_given;
+    const auto take_keep = [&] {
+        own.archive.keep = kept.archive.keep;
+        own.archive.is_keep_given = kept.archive.is_keep_given;
+    };
+    if (kept.archive.keep > own.archive.keep) take_keep();  // the shorter one would delete backups
     if (!kept.archive.location || setting_text(own, "archive") == setting_text(kept, "archive"))
         return ok_status();
     own.archive.every = kept.archive.every;
     own.archive.base_every = kept.archive.base_every;
     const std::vector<TomlEntry> in_file = TANIST_TRY(read_toml(layout.settings()));
-    if (std::ranges::count(in_file, "keep", &TomlEntry::key) == 0)
-        own.archive.keep = kept.archive.keep;
+    if (std::ranges::count(in_file, "keep", &TomlEntry::key) == 0) take_keep();
     if (std::exchange(own.archive.location, kept.archive.location)) {
         note(NoteLevel::warning, describe_overridden(layout, "archive"));
     } else {
