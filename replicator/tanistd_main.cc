@@ -252,7 +252,7 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
         allow_environment_keys(authority->bucket);
     if (arguments.engine) return apply_given(read_settings_with_rule(layout, role), arguments);
     Result<Settings> kept = apply_given(read_settings_with_archive_rule(layout, role), arguments);
-    Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
+    Result<Settings> own = apply_given(read_settings_of_service(layout, role), arguments);
     if (!own || !kept) return own ? kept : own;
     TANIST_TRY(take_archive_rule(layout, *kept, *own));
     return own;

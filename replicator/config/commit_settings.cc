@@ -150,6 +150,19 @@ Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role
     return settings;
 }
 
+// The note of the last service only completes an advice, so its damage stops no start.
+Result<Settings> read_settings_of_service(const Layout& layout, Role role) {
+    Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
+    const Result<std::vector<TomlEntry>> entries = read_toml(layout.service());
+    if (!entries || settings.named.contains("keep_removed")) return settings;
+    for (const TomlEntry& entry : *entries) {
+        Settings last;
+        if (entry.key == "keep_removed" && apply_setting(last, entry.key, plain_text(entry.value)))
+            settings.keep_removed = std::max(settings.keep_removed, last.keep_removed);
+    }
+    return settings;
+}
+
 Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& own) {
     own.archive_rule = kept.archive_rule;
     if (kept.encrypt_at_rest && !std::exchange(own.encrypt_at_rest, true))

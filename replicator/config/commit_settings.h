@@ -40,6 +40,8 @@ bool is_for_engine(std::string_view variable);
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
 // The same without `rule`, for a service, which writes that file anew.
 Result<Settings> read_settings_with_archive_rule(const Layout& layout, Role role);
+// Reads tanist.toml. If that has no `keep_removed`, a longer one of the last service stays.
+Result<Settings> read_settings_of_service(const Layout& layout, Role role);
 // Completes the settings of a service. `kept` are the same settings on top of `archive-rule`. That
 // file cannot end an archive of tanist.toml, or shorten a `keep` of it.
 Status take_archive_rule(const Layout& layout, const Settings& kept, Settings& own);

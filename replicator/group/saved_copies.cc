@@ -7,17 +7,26 @@
 
 #include "replicator/group/file_view.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {
 
 constexpr const char* kUnfinished = "-tanist-new";
 constexpr size_t kCopyStepBytes = 1u << 20;
+constexpr size_t kTimeDigits = 19;  // of the nanoseconds since 1970
 
 const int64_t kBootedUnixNs = unix_now_ns() - boot_now().ns;
 
 // The wall clock without the steps since the start of this process.
 int64_t unstepped_unix_ns() { return kBootedUnixNs + boot_now().ns; }
+
+// An operator may put other files into the folder, or give a copy another name to keep it.
+bool is_dated_copy(const std::string& file) {
+    return file.find_first_not_of("0123456789") == kTimeDigits &&
+           file.find_first_of(".-") == kTimeDigits && !file.ends_with("-wal") &&
+           !file.ends_with("-shm");
+}
 
 // A machine may boot in 1970, and get the right time after it has made a copy.
 bool is_younger_than(const std::string& dated_name, Nanos keep) {
@@ -95,7 +104,8 @@ Status write_new_file(const std::string& path, bool synced,
 Result<std::string> dated_path(const std::string& folder, const std::string& name) {
     TANIST_TRY(make_directory(directory_of(folder)));
     TANIST_TRY(make_directory(folder));
-    return folder + "/" + std::to_string(unix_now_ns()) + undated_name(name);
+    const std::string time = std::to_string(std::max<int64_t>(unix_now_ns(), 0));
+    return folder + "/" + std::string(kTimeDigits - time.size(), '0') + time + undated_name(name);
 }
 
 // An earlier version has written no length.
@@ -111,8 +121,7 @@ Status delete_removed(const Layout& layout, Nanos keep) {
     const Result<std::vector<std::string>> files = list_directory(layout.removed());
     std::map<std::string, NameSet> copies;
     for (const std::string& file : files ? *files : std::vector<std::string>()) {
-        if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
-            copies[file.substr(file.find_first_of(".-") + 1)].insert(file);
+        if (is_dated_copy(file)) copies[file.substr(kTimeDigits + 1)].insert(file);
     }
     const bool has_spare =
         std::ranges::any_of(copies, [](auto& one) { return one.second.size() > 2; });
@@ -127,6 +136,7 @@ Status delete_removed(const Layout& layout, Nanos keep) {
             Status deleted = remove_wal_of(layout.removed() + "/" + file);
             if (deleted) deleted = remove_path(layout.removed() + "/" + file);
             if (!deleted) outcome = deleted;
+            if (deleted) note(NoteLevel::info, "a saved copy has expired", {{"file", file}});
         }
     }
     return outcome;

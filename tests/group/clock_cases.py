@@ -40,7 +40,7 @@ def the_copy_from_before_a_sync_outlasts_the_correction_of_the_clock(lab):
     with lab.wrong_clock(TO_1970):
         start(lab, 'b')
     start(lab, 'a'), shows(B, 9), lab.wrong_clock(0)
-    (expired := pathlib.Path(f'{B}-tanist/removed/{DAY * 10**9}-z.db')).touch(), eventually(lambda: not expired.exists())
+    (expired := pathlib.Path(f'{B}-tanist/removed/{DAY * 10**9:019}-z.db')).touch(), eventually(lambda: not expired.exists())
     assert [values(path) for path in glob.glob(B + '-tanist/removed/*.db')] == [[1]]
 
 
@@ -64,7 +64,7 @@ def a_removed_wal_is_noticed_beside_a_file_of_the_first_second_of_1970(lab):
 @case
 def a_removed_database_outlasts_a_step_of_the_clock_after_a_restart(lab):
     create(A, 1), lab.cluster(), os.remove(A), eventually(lambda: removed('b')), lab.stop('b')
-    expire = lambda: (path := pathlib.Path('b/.group-tanist/removed/1-z.db')).touch() or eventually(lambda: not path.exists())
+    expire = lambda: (path := pathlib.Path(f'b/.group-tanist/removed/{1:019}-z.db')).touch() or eventually(lambda: not path.exists())
     with lab.wrong_clock(0):
         lab.start('b'), lab.streams('a'), lab.wrong_clock(DAY), expire()
     assert removed('b') == [[1]]

@@ -166,18 +166,18 @@ def services_keep_removed(lab, time):
 
 def expired_copy(node, name):
     os.makedirs(folder := node + '/.group-tanist/removed', exist_ok=True)
-    return pathlib.Path(f'{folder}/1-{name}')
+    return pathlib.Path(f'{folder}/{1:019}-{name}')
 
 
 @case
 def commits_go_on_while_both_nodes_delete_an_expired_copy(lab):
-    os.symlink('1-y.db', 'hang')
+    os.symlink('*1-y.db', 'hang')
     with lab.failing_disk(REMOVALS_HANG='hang'):
         services_keep_removed(lab, '1s')
     for node in 'ab':
         (copy := expired_copy(node, 'y.db')).touch(), eventually(lambda: os.path.exists('hang.seen'))
         insert(lab.waiting('a/x.db', 'applied:1'), 1)
-        os.remove('hang'), eventually(lambda: not copy.exists()), os.remove('hang.seen'), os.symlink('1-y.db', 'hang')
+        os.remove('hang'), eventually(lambda: not copy.exists()), os.remove('hang.seen'), os.symlink('*1-y.db', 'hang')
 
 
 @case
@@ -195,6 +195,21 @@ def an_engine_without_the_settings_of_its_service_deletes_no_copy(lab):
         lab.program('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
     eventually(lambda: not os.path.exists('b/x.db-wal')), lab.serve('a', '--config', 'service.toml')
     assert copy.exists()
+
+
+@case
+def a_service_without_keep_removed_keeps_copies_as_long_as_the_last_one(lab):
+    services_keep_removed(lab, '36500d'), lab.kill('b'), (copy := expired_copy('b', 'y.db')).touch()
+    lab.start('b')
+    assert '36500d' in open('b/.group-tanist/service').read()
+    lab.kill('b'), lab.set('b', keep_removed='1h'), lab.start('b'), eventually(lambda: not copy.exists())
+
+
+@case
+def only_saved_copies_expire(lab):
+    services_keep_removed(lab, '1s'), (copy := expired_copy('b', 'z.db'))
+    [(copy.parent / name).touch() for name in ('2027-01-05-x.db', 'notes', 'x.db')], copy.touch(), eventually(lambda: not copy.exists())
+    assert len(os.listdir(copy.parent)) == 3
 
 
 def hang_in_write_back(lab, then):

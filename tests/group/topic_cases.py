@@ -90,7 +90,7 @@ def the_problem_of_a_member_list_ends_if_a_command_writes_it(lab):
 def the_notice_of_an_event_hides_no_later_failure(lab):
     create(A), lab.must('init', A), run(A, 'PRAGMA journal_mode=delete')
     open(A + '-tanist/tanist.toml', 'a').write('keep_removed = "1s"')
-    start(lab, 'a'), os.makedirs(A + '-tanist/removed/1-y.db/obstacle')
+    start(lab, 'a'), os.makedirs(f'{A}-tanist/removed/{1:019}-y.db/obstacle')
     eventually(lambda: names(lab.must('status', A)['notice'], 'switched to WAL', '1-y.db'))
 
 
