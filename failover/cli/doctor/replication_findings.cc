@@ -342,13 +342,12 @@ void find_alarm(const Layout& layout, const std::string& alarm, Findings& findin
         "see docs/security.md, then: tanist keys show --clear-alarm " + layout.argument());
 }
 
-// "": the running engine was not refused.
-std::string why_refused_by(const Json& status, const std::string& endpoint) {
+// What the running engine says of the replica. Empty: nothing.
+Json session_with(const Json& status, const std::string& endpoint) {
     for (const Json& replica : at(status, "replicas")) {
-        if (text(replica, "endpoint") == endpoint && text(replica, "state") == "refused")
-            return text(replica, "reason");
+        if (text(replica, "endpoint") == endpoint) return replica;
     }
-    return "";
+    return Json::object();
 }
 
 // A node that waits for its first primary has no cluster.
@@ -377,15 +376,14 @@ void find_successor(const Layout& layout, const Json& status, const PolledStatus
 }
 
 // For a replica that lags on purpose, only its log counts.
-void find_lag(const Json& status, const std::string& endpoint, Findings& findings) {
+void find_lag(const Json& session, Findings& findings) {
     constexpr double kLongLagSeconds = 30;
-    for (const Json& replica : at(status, "replicas")) {
-        const double seconds = real(at(replica, "lag"), "seconds").value_or(0);
-        if (text(replica, "endpoint") != endpoint || seconds <= kLongLagSeconds) continue;
-        findings.fails("replicas",
-                       endpoint + " is " + std::to_string(std::lround(seconds)) + " s behind",
-                       "if that does not shrink, check its status, its disk and the network to it");
-    }
+    const double seconds = real(at(session, "lag"), "seconds").value_or(0);
+    if (seconds <= kLongLagSeconds) return;
+    findings.fails(
+        "replicas",
+        text(session, "endpoint") + " is " + std::to_string(std::lround(seconds)) + " s behind",
+        "if that does not shrink, check its status, its disk and the network to it");
 }
 
 void find_replicas(const Layout& layout, const Json& status, const LastChange& last,
@@ -403,9 +401,11 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
     find_links(layout, status, answers, findings);
     for (const PolledStatus& said : answers) {
         const std::string& endpoint = said.endpoint;
-        if (const std::string why = why_refused_by(status, endpoint);
-            said.reached && !why.empty()) {
-            findings.fails("replicas", endpoint + " refuses this primary: " + why,
+        const Json session = session_with(status, endpoint);
+        const std::string state = text(session, "state");
+        if (said.reached && state == "refused") {
+            findings.fails("replicas",
+                           endpoint + " refuses this primary: " + text(session, "reason"),
                            "see the status there, and docs/errors.md");
         } else if (is_of_other_cluster(status, said)) {
             findings.fails("replicas", endpoint + " belongs to another cluster",
@@ -425,7 +425,7 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                            endpoint + " may lack all data, because no engine has begun a log here",
                            engine_command(layout));
         } else if (said.reached) {
-            find_lag(status, endpoint, findings);
+            find_lag(session, findings);
             findings.passes("replicas", endpoint + " answers");
             if (said.role == "replica") find_successor(layout, status, said, findings);
         } else if (!said.asked) {
@@ -433,6 +433,11 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                            "mend that on this node, and run the doctor again");
         } else if (const std::string lookup = resolve(endpoint).failure; !lookup.empty()) {
             findings.fails("replicas", lookup, "");
+        } else if (state == "streaming" || state == "syncing") {
+            find_lag(session, findings);
+            findings.fails("replicas", why_unreached(said),
+                           "it has a session, so its link may be full or its port closed; run the "
+                           "doctor again");
         } else {
             findings.fails("replicas", why_unreached(said),
                            "start it, open its port, or correct its address by `members move`; if "
