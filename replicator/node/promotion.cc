@@ -367,7 +367,7 @@ void Handover::look_for_heartbeats(PromotionPlan& plan, bool is_forced) {
     const bool is_outside = is_primary_outside(list, elections_.self());
     const bool is_silent =
         elections_.manual() && plan.impossible.empty() && !plan.has_asked_primary;
-    // This takes up to an idle heartbeat if the primary's machine has died.
+    // This takes up to limits::kPeerSilentAfter if the primary's machine has died.
     if (!is_outside && (!is_silent || is_forced)) return;
     const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
     for (;; pause_for(kHeartbeatPoll)) {

@@ -130,7 +130,7 @@ std::vector<std::string> unreached_endpoints(const std::vector<PolledStatus>& an
 
 std::optional<Nanos> read_heard_open(const Json& json) {
     const std::chrono::duration<double> age(real(json, "primary_open_seconds_ago").value_or(-1));
-    if (age < 0s || age >= limits::kHeartbeatIdleEvery + limits::kHeartbeatEvery) return {};
+    if (age < 0s || age >= limits::kPeerSilentAfter) return {};
     return std::chrono::duration_cast<Nanos>(age);
 }
 

@@ -43,8 +43,7 @@ struct PolledStatus {
     bool lacks_commits = false;         // see failover::LogState
     Lsn primary_end;                    // as a replica last heard it
     Position primary_synced;
-    // The age of a replica's last heartbeat, if an open primary sent it and the next is not
-    // overdue.
+    // The age of a replica's last message, if an open primary sent it and is not silent yet.
     std::optional<Nanos> heard_open;
     // A replica that was removed, or has heard no primary since its start.
     bool may_be_removed = false;

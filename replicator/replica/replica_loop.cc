@@ -365,6 +365,7 @@ void ReplicaLoop::act(receiver_action::PrimaryHeard& action) {
     shared_.control->primary_heard_ns.store(boot_now().ns, std::memory_order_relaxed);
     shared_.control->needed_at_primary.store(action.needed, std::memory_order_relaxed);
     shared_.control->heard_open_ns.store(action.is_open ? boot_now().ns : 0);
+    open_session_ = action.is_open ? receiver_->view().session : 0;
     told_lag_ = action.lag;
     history_.note(action.end.lsn, action.log_bytes, boot_now());
 }
@@ -400,6 +401,8 @@ void ReplicaLoop::publish_view() {
     ControlBlock& block = *shared_.control;
     const Lag lag = history_.behind(shared_.applies_late() ? view.durable : view.applied, now);
     block.lag_bytes.store(lag.bytes, std::memory_order_relaxed);
+    // On a slow link the heartbeats wait behind records, which also show that the primary lives.
+    if (view.connected && view.session == open_session_) block.heard_open_ns.store(view.heard.ns);
     if (!view.connected) told_lag_ = {};
     block.told_lag_ns.store(told_lag_.count(), std::memory_order_relaxed);
     block.lag_ns.store(static_cast<uint64_t>(lag.age.count()), std::memory_order_relaxed);

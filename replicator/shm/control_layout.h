@@ -501,7 +501,7 @@ struct ControlBlock {
     ControlPrimaryFile primary_file;
     // Manual failover: in this epoch, the stop of the running daemon does not hand over. 0: none.
     std::atomic<uint64_t> paused_in;
-    // Replica, boot clock: its last heartbeat, if that said that the primary is open. Otherwise 0.
+    // Replica, boot clock: its last message, if the heartbeats say that the primary is open. Or 0.
     std::atomic<int64_t> heard_open_ns;
     ControlUncaptured uncaptured;
     std::atomic<uint64_t> failed_wals[32];  // their salts; see failed_wal_sync.h
