@@ -396,10 +396,11 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);
-    // On a slow link the primary's figure is old. Without any lag there, a delay may only be a
-    // step of its clock.
+    // On a slow link the primary's figure is old. Without any lag there, a delay may be a pause of
+    // its clock, unless such a pause would have ended the session.
     const Nanos told = std::chrono::milliseconds(beat.lag_ms);
-    const Nanos lag = beat.lag_ms == 0 ? told : std::max(told, copies.delay());
+    const bool is_old = beat.lag_ms != 0 || copies.delay() >= limits::kPeerSilentAfter;
+    const Nanos lag = is_old ? std::max(told, copies.delay()) : told;
     emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed, lag, beat.is_open});
     if (settles) return ack_after(last_ack);
     ack();

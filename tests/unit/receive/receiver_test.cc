@@ -405,3 +405,16 @@ TEST_CASE_FIXTURE(ReceiverFixture,
     actions = receiver.step(receiver_event::SyncLogKept{}, Instant{1});
     CHECK(sent<NeedSync>() != nullptr);
 }
+
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: the wait of a heartbeat behind records is lag") {
+    const Envelope beat{.session = 77, .epoch = Epoch(5), .lsn = {}};
+    const auto lag_after = [&](Nanos wait) {
+        now = now + wait;
+        actions = receiver.step(receiver_event::Received{1, beat, Heartbeat{}}, now);
+        return does<receiver_action::PrimaryHeard>()->lag;
+    };
+    open_session();
+    CHECK(lag_after(0s) == 0s);
+    CHECK(lag_after(3s) == 0s);  // the primary's clock may have paused
+    CHECK(lag_after(3s) > 5s);
+}
