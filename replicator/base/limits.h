@@ -26,8 +26,10 @@ constexpr size_t kWriteBufferBytes = 1u << 20;     // log writer: buffered bytes
 constexpr size_t kBodyBytesMax = 256u << 10;             // chunks of records and pages
 constexpr size_t kControlBodyBytesMax = 64u << 10;       // every other message
 constexpr size_t kFrameBytesMax = kBodyBytesMax + 4096;  // plus page numbers and prefixes
-constexpr uint64_t kCreditWindowBytes = 8u << 20;        // unconsumed bytes in flight to a replica
-constexpr int kSyncAsksInFlight = 4;                     // delta sync: outstanding page ranges
+// A chunk of this size arrives within kPeerSilentAfter, also at 256 kbit/s.
+constexpr size_t kSentChunkBytes = 64u << 10;
+constexpr uint64_t kCreditWindowBytes = 8u << 20;  // unconsumed bytes in flight to a replica
+constexpr int kSyncAsksInFlight = 4;               // delta sync: outstanding page ranges
 constexpr size_t kSyncAskPagesMax = 4096;
 constexpr size_t kMembersMax = 64;
 constexpr size_t kMemberEndpointBytesMax = 127;  // the control block finds a replica by it
@@ -49,6 +51,7 @@ static_assert(kPeerSilentAfter > 3 * kHeartbeatIdleEvery);
 static_assert(kCreditWindowBytes >= 4 * kBodyBytesMax);
 static_assert(kBodyBytesMax >= 2 * kPageBytesMax,
               "a chunk carries at least one page and its number");
+static_assert(kSentChunkBytes % kPageBytesMax == 0 && kSentChunkBytes <= kBodyBytesMax);
 static_assert(kSyncAskPagesMax * 16 + 64 <= kFrameBytesMax);
 static_assert(kBodyBytesMax + kBodyBytesMax / kPageBytesMin * 4 + 64 <= kFrameBytesMax);
 

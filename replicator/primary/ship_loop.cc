@@ -513,6 +513,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {
     peer.sync = *link;
     by_link_[peer.sync] = &peer;
     peer.job = ++jobs_;
+    ++peer.syncs_in_a_row;
     SyncWorkerAsk begin;
     begin.job = peer.job;
     begin.base = *base;
@@ -524,6 +525,8 @@ void ShipLoop::act(Peer& peer, replica_progress_action::AnswerSyncAsk& action) {
     ask.job = peer.job;
     ask.envelope = action.envelope;
     ask.ask = std::move(action.ask);
+    // Large chunks are faster, but a slow link may have ended the last sync with them.
+    if (peer.syncs_in_a_row > 1) ask.chunk_bytes = limits::kSentChunkBytes;
     if (!syncs_->ask(std::move(ask)))
         step(peer, replica_progress_event::LinkFailed{"it asks for too many pages at once"});
 }
@@ -564,6 +567,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Report& action) {
         control_.set_ack(peer.slot, {});
         has_heard_replica_ = true;
     }
+    if (action.state == PeerState::streaming) peer.syncs_in_a_row = 0;
     options_.reported(peer.member.endpoint, action.state);
     note(action.state == PeerState::refused ? NoteLevel::warning : NoteLevel::info, "replica",
          {{"endpoint", peer.member.endpoint},

@@ -92,6 +92,7 @@ class ShipLoop {
         LinkId main = 0;
         LinkId sync = 0;
         SyncJob job = 0;
+        int syncs_in_a_row = 0;            // begun since it last streamed
         std::optional<uint64_t> settling;  // the capture barrier a sync waits for at its end
         uint64_t session = 0;
         NodeKey answered_as;                 // in its last WELCOME

@@ -21,9 +21,9 @@ Result<std::vector<Hash128>> SyncPageSource::hashes(uint32_t first, uint32_t cou
     return hash_pages(reader_, first, count);
 }
 
-Status SyncPageSource::answer(const SyncAsk& ask, const Send& send) {
+Status SyncPageSource::answer(const SyncAsk& ask, const Send& send, size_t chunk_bytes) {
     const size_t page_bytes = reader_.page_bytes();
-    const size_t chunk_pages = limits::kBodyBytesMax / page_bytes;
+    const size_t chunk_pages = chunk_bytes / page_bytes;
     if (ask.first == 0 || ask.count > limits::kSyncAskPagesMax ||
         ask.first > UINT32_MAX - ask.count) {
         return invalid("a sync asks for pages that cannot be");

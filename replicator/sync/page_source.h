@@ -28,12 +28,12 @@ class SyncPageSource {
     Result<uint32_t> db_pages();
     // See sync/page_hashes.h.
     Result<std::vector<Hash128>> hashes(uint32_t first, uint32_t count);
-    // Sends the pages that differ from the hashes in `ask`, in chunks of at most
-    // limits::kBodyBytesMax. The last chunk is marked. Pages beyond the end of the database are
-    // skipped. If `send` returns false (the link is full or closed), answer() stops.
+    // Sends the pages that differ from the hashes in `ask`, in chunks of at most `chunk_bytes`. The
+    // last chunk is marked. Pages beyond the end of the database are skipped. If `send` returns
+    // false (the link is full or closed), answer() stops.
     using Send = std::function<bool(uint32_t ask, bool last, std::span<const uint32_t> pages,
                                     ByteView images)>;
-    Status answer(const SyncAsk& ask, const Send& send);
+    Status answer(const SyncAsk& ask, const Send& send, size_t chunk_bytes = limits::kBodyBytesMax);
 
   private:
     SyncPageSource(std::unique_ptr<SqliteHandle> handle, PageReader reader)

@@ -116,6 +116,37 @@ def a_long_commit_crosses_a_slow_network(lab):
     lab.waiting('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(300000))')
 
 
+def slow_pair(lab, **link):
+    create('a/x.db'), sync_cases.set_up(lab), lab.kill('a'), relay(lab, 'b', **link), sync_cases.start(lab, 'a')
+    insert(lab.waiting('a/x.db', 'applied:1'), 1)
+    return lambda size: run('a/x.db', f'INSERT INTO ballast VALUES(randomblob({size}))')
+
+
+@case
+def a_primary_whose_records_fill_the_link_is_not_taken_for_dead(lab):
+    slow_pair(lab, bytes_a_second=32000)(3e6), take_no_new_connections('a')
+    eventually(lambda: lab.must('status', 'b/x.db')['primary_heard_seconds_ago'] > 4)
+    assert 'the primary lives' in str(lab.tanist('promote', 'b/x.db', '--dry-run'))
+
+
+@case
+def the_doctor_advises_no_removal_of_a_replica_that_has_a_session(lab):
+    slow_pair(lab), take_no_new_connections('b')
+    assert 'has a session' in (said := str(lab.tanist('doctor', 'a/x.db'))) and 'members remove' not in said
+
+
+@case
+def a_commit_that_outlasts_each_connection_of_a_slow_link_arrives_by_a_sync(lab):
+    slow_pair(lab, bytes_a_second=64000, breaks_after=450e3)(5e5), run('a/x.db', 'INSERT INTO t VALUES(2)')
+    eventually(lambda: values('b/x.db') == [1, 2], seconds=2 * PATIENCE)
+
+
+@case
+def a_first_sync_crosses_a_slow_network(lab):
+    create('a/x.db', 1), run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(300000))'), lab.must('init', 'a/x.db')
+    sync_cases.start(lab, 'b'), lab.add('a/x.db', 'b'), relay(lab, 'b', bytes_a_second=24000), sync_cases.start(lab, 'a'), shows('b/x.db', 1)
+
+
 @case
 def a_witness_elects_across_a_long_network(lab):
     elect(lab, 'abw', 'async'), takes_writes(lab, 'a'), lab.streams('a'), lab.kill('a', 'b')

@@ -116,7 +116,8 @@ void SyncWorker::serve(const SyncWorkerAsk& ask) {
                                   .images = images};
             encode({ask.envelope, chunk}, answer.envelope, answer.body);
             return offer(std::move(answer));
-        });
+        },
+        ask.chunk_bytes);
     if (!answered && wanted(ask.job)) fail(ask.job, answered.error());
 }
 

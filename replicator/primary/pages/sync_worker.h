@@ -27,6 +27,7 @@ struct SyncWorkerAsk {
     Envelope envelope;  // session and epoch of the answers
     std::optional<SyncAsk> ask;
     LogPoint base;
+    size_t chunk_bytes = limits::kBodyBytesMax;  // of the pages in one answer
 };
 
 struct SyncWorkerAnswer {

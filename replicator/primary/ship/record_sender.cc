@@ -8,13 +8,12 @@
 namespace tanist {
 namespace {
 
+using limits::kSentChunkBytes;
 using replica_progress_action::SendRecords;
 using replica_progress_event::Sent;
 
 constexpr size_t kSmallBodyBytes = 1000;  // the deltas of a usual commit fit
-// A message must arrive within limits::kPeerSilentAfter, also at 256 kbit/s. A run of deltas is
-// closed earlier, because its last record may add as much.
-constexpr size_t kSentChunkBytes = 64u << 10;
+// A run of deltas is closed before it fills a chunk, because its last record may add as much.
 constexpr size_t kRunClosedAtBytes = 24u << 10;
 
 // Each function below fills `body` after its prefix. It returns the bytes that count against the
@@ -77,7 +76,6 @@ bool has_delta_chunks(const RecordHeader& header, const SessionDeltas* deltas) {
 static_assert(kRecordHeaderBytes + kDeltaCacheBytes / limits::kPageBytesMin * 4 + kSentChunkBytes <=
                   kDeltaChunkBytesMax,
               "the first chunk has the page numbers, too");
-static_assert(kSentChunkBytes % limits::kPageBytesMax == 0);
 
 Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& body,
                             SessionDeltas* deltas, uint16_t& flags) {

@@ -22,9 +22,10 @@ constexpr Nanos kInstallWithin = std::chrono::seconds(20);
 constexpr uint64_t kInstalledBytesPerSecond = 10u << 20;
 
 // A record begins anew in each session, but a sync keeps the pages that have arrived. So a sync
-// takes over after this many sessions have ended this far into the same record.
+// takes over after this many sessions have spent so many bytes or so much time on the same record.
 constexpr int kBrokenTransfersMax = 3;
 constexpr uint64_t kBrokenTransferBytes = 2u << 20;
+constexpr Nanos kBrokenTransferTime = std::chrono::seconds(5);
 constexpr int kFruitlessSessionsUntold = 3;
 
 // splitmix64.
@@ -79,6 +80,7 @@ struct ReplicaProgress::State {
     Lsn sync_base, sync_end;
     uint64_t syncs = 0;  // begun in this session; also the number of the newest
     Instant now, heard, started, due, last_beat, last_commit, sync_begun;
+    Instant awaited_since;  // `now`, unless the record after `received` is on its way
     Instant install_began;  // `now`, unless the replica has all that its install needs
     Nanos install_patience = kInstallWithin;
     Nanos backoff = limits::kReconnectMin;
@@ -186,13 +188,12 @@ void ReplicaProgress::State::connect() {
 // Ends the session. The pause before the next attempt doubles each time. Jitter keeps many
 // primaries from coming back in step.
 void ReplicaProgress::State::fail(std::string why, bool by_refusal) {
-    if (phase == Phase::streaming && !by_refusal &&
-        credit - credit_at_received >= kBrokenTransferBytes)
-        ++broken_transfers;
-    const bool got_nothing =
-        phase == Phase::streaming && !by_refusal && received < log.end.position.lsn;
-    fruitless_sessions =
-        got_nothing && now - started >= limits::kPeerSilentAfter ? fruitless_sessions + 1 : 0;
+    const bool awaits = phase == Phase::streaming && !by_refusal && received < log.end.position.lsn;
+    const bool got_part = credit - credit_at_received >= kBrokenTransferBytes ||
+                          heard - awaited_since >= kBrokenTransferTime;
+    if (awaits && got_part) ++broken_transfers;
+    const bool got_nothing = awaits && !got_part && now - started >= limits::kPeerSilentAfter;
+    fruitless_sessions = got_nothing ? fruitless_sessions + 1 : 0;
     stop_sync();
     if (phase != Phase::idle) emit(output::Disconnect{});
     phase = Phase::idle;
@@ -390,6 +391,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     }
     if (phase == Phase::streaming && (received != was[0] || !follows)) {
         credit_at_received = credit;
+        awaited_since = now;
         broken_transfers = fruitless_sessions = 0;
         backoff = limits::kReconnectMin;
     }
@@ -509,6 +511,7 @@ std::vector<ReplicaProgressAction> ReplicaProgress::step(const ReplicaProgressEv
                                                          const LogView& log, Instant now) {
     State& s = *state_;
     s.now = now;
+    if (s.phase != State::Phase::streaming || s.received >= s.end_seen) s.awaited_since = now;
     s.log = log;
     if (log.end.position.lsn != s.end_seen) {
         s.end_seen = log.end.position.lsn;

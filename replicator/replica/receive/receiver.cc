@@ -14,7 +14,7 @@ constexpr uint64_t kAckEveryBytes = 1u << 20;
 constexpr Nanos kAckCoalesce = 1ms;
 // A running primary sends more often than this, even when it is idle.
 constexpr Nanos kKilledAfter = limits::kHeartbeatIdleEvery + 250ms;
-// On a slow link the heartbeats wait behind a long record, so its chunks are answered instead.
+// On a slow link the heartbeats wait behind records or pages, so those are answered instead.
 constexpr Nanos kAckDataAfter = limits::kHeartbeatIdleEvery + 250ms;
 static_assert(2 * kAckDataAfter < limits::kPeerSilentAfter);
 // Nothing else detects that the sync connection alone was lost.
@@ -250,7 +250,6 @@ void Receiver::State::data(const Envelope& envelope, const Data& data) {
     session->receipt_wanted |= session->is_urgent;
     const bool is_run = (envelope.flags & kDataDeltas) != 0;
     const Status taken = is_run ? take_run(envelope, data.bytes) : take_chunk(envelope, data.bytes);
-    if (taken && now - last_ack >= kAckDataAfter) ack_after(now);
     if (taken) return;
     const bool other = taken.error().code == Errc::refused;
     break_session(other ? RefuseCode::diverged : RefuseCode::protocol, taken.error().message);
@@ -450,6 +449,7 @@ void Receiver::State::on(const ev::Received& event) {
     } else {
         sync_message(event);
     }
+    if (open() && now - last_ack >= kAckDataAfter) ack_after(now);
 }
 
 void Receiver::State::on_time() {
