@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/config/trust.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/peer_auth.h"
@@ -39,7 +40,10 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     std::erase_if(members, [&](const Member& member) { return !list.may_lead(member.key); });
     const Result<Identity> identity = Identity::load(layout.identity());
     std::optional<Superseded> highest;
-    const bool is_urgent = !self.moved && self.role != Role::fenced;
+    const bool is_moved =
+        self.moved || TANIST_TRY(place_of(layout.directory, self.place)) != self.place;
+    if (furthest != nullptr) furthest->is_moved = is_moved;
+    const bool is_urgent = !is_moved && self.role != Role::fenced;
     const auto answers =
         poll_status(layout, settings, members, is_urgent ? patience_of(list, settings) : patience);
     TANIST_TRY(check_asked(answers));
@@ -70,15 +74,16 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     return highest;
 }
 
-void fence_if_rejected(NodeFile& node, const Furthest& heard) {
+bool fence_if_rejected(NodeFile& node, const Furthest& heard) {
     const auto member = std::ranges::find_if(heard.silent, &PolledStatus::runs);
     // A member that answers would tell of a newer epoch.
-    if (!node.moved || member == heard.silent.end() || heard.end != Position{}) return;
+    if (!heard.is_moved || member == heard.silent.end() || heard.end != Position{}) return false;
     node.awaits_member = std::exchange(node.role, Role::fenced) == Role::primary;
     note(NoteLevel::error,
          "fenced: this primary was moved or restored, and a member runs but does not answer it; "
          "`tanist unfence` asks again",
          {{"member", member->endpoint}});
+    return true;
 }
 
 Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,

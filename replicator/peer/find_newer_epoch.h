@@ -25,6 +25,8 @@ struct Furthest {
     Position synced;  // the last record that this node had synced, too
     // A member has records that this node wrote as the primary of a later epoch.
     bool led_later = false;
+    // This node was moved, or runs at a place that it has not recorded (Viewer::engine).
+    bool is_moved = false;
     std::vector<PolledStatus> silent;  // members that may lead, and gave no status
 };
 
@@ -38,8 +40,8 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
 
 // A restored directory may have keys from before a rotation. Its primary would then never hear of a
 // newer epoch. So this fences `node` if it was moved, a member runs, and none has shown its log.
-// The caller writes the node file.
-void fence_if_rejected(NodeFile& node, const Furthest& heard);
+// True: it is fenced, and the caller must write the node file.
+bool fence_if_rejected(NodeFile& node, const Furthest& heard);
 
 // Whether the database has the commits of these records, or can get them.
 using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader> headers,

@@ -125,8 +125,8 @@ Status Engine::State::enter(const SqliteApi& api) {
         TANIST_TRY(take_lost_records(layout, furthest, *log, fits));
     }
     const Lsn end = log->end().position.lsn;
-    if (!options.elected) fence_if_rejected(node, furthest);
-    if (std::exchange(node.moved, false) || behind) {
+    const bool is_rejected = !options.elected && fence_if_rejected(node, furthest);
+    if (std::exchange(node.moved, false) || behind || is_rejected) {
         node.behind |= behind;
         if (behind) node.role = Role::fenced;
         TANIST_TRY(write_node_file(layout.node(), node));

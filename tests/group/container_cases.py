@@ -2,6 +2,7 @@
 import signal
 
 from groups import *
+from member_cases import key, keyed_cluster, knows_rotation
 from witness_cases import takes_writes
 
 A = 'a/x.db'
@@ -83,6 +84,20 @@ def neither_init_nor_an_engine_at_another_path_moves_the_node_of_a_service(lab):
 def a_link_to_a_missing_directory_turns_no_replication_off(lab):
     create(A), os.symlink('/not-mounted/x.db-tanist', A + '-tanist')
     assert why_not_opened(lab, A) and values(A) == []
+
+
+@case
+def a_link_to_a_missing_directory_takes_no_database_out_of_its_group(lab):
+    create(A), os.symlink('/not-mounted/group', 'a/.group-tanist')
+    assert why_not_opened(lab, A) and values(A) == []
+
+
+@case
+def an_engine_fences_a_snapshot_from_before_a_rotation_at_another_path(lab):
+    keyed_cluster(lab, 'ab'), lab.stop('a'), subprocess.run('cp -a a old', shell=True), lab.start('a'), lab.streams('a'), (old := key(lab, 'a'))
+    lab.must('keys', 'rotate', 'a'), eventually(lambda: key(lab, 'a') != old and not any(map(knows_rotation, 'ab'))), lab.fail_over()
+    subprocess.run('find a ! -type d -delete && cp -a old/. a/ && mv a d', shell=True, check=True)  # the directories stay the same
+    lab.spawn([lab.build + '/tanistd', '--engine', '--db', 'd/'], 'a.log'), eventually(lambda: is_read_only('d/x.db'))
 
 
 @case
