@@ -132,6 +132,11 @@ Result<bool> may_be_in_group(const Layout& group, const std::string& path) {
     return mark && (birth.empty() || mark->group == birth);
 }
 
+// A link counts even if its target is missing, as in a container that lacks a mount.
+bool is_named(const std::string& directory) {
+    return !link_target(directory).empty() || path_exists(directory);
+}
+
 // The innermost group above `path` for which `covers` is true. A group without a node file comes
 // last, because the daemon of an outer group packs the files there.
 std::optional<GroupFile> find_group_above(const std::string& path,
@@ -141,7 +146,7 @@ std::optional<GroupFile> find_group_above(const std::string& path,
     for (size_t end = path.rfind('/'); end != 0 && end != std::string::npos;
          end = path.rfind('/', end - 1)) {
         const std::string pack = path.substr(0, end) + Layout::kPack;
-        if (!path_exists(pack + "-tanist")) continue;
+        if (!is_named(pack + "-tanist")) continue;
         GroupFile found{Layout::of_group(path.substr(0, end)), path.substr(end + 1)};
         // No group is set up in a shared directory. A planted one must not stop all its files.
         if (judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign) continue;
@@ -370,14 +375,14 @@ std::set<std::string> Patterns::directories() const {
 }
 
 bool may_be_set_up(const Layout& file, const std::string& given_name) {
-    if (path_exists(file.directory) || !link_target(file.directory).empty()) return true;
+    if (is_named(file.directory)) return true;
     const std::vector<std::string> on_the_way = names_on_the_way(given_name);
     NameSet names(on_the_way.begin(), on_the_way.end());
     names.insert(file.db);
     for (const std::string& name : names) {
         if (path_exists(name + "-tanist") || path_exists(directory_part(name) + kMark)) return true;
         for (size_t end = 0; (end = name.find('/', end + 1)) != std::string::npos;) {
-            if (path_exists(name.substr(0, end) + Layout::kPack + "-tanist")) return true;
+            if (is_named(name.substr(0, end) + Layout::kPack + "-tanist")) return true;
         }
     }
     return path_exists(given_name + "-tanist");

@@ -86,13 +86,9 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     if (opened) keep_private(*opened);
     const Status trusted = opened ? opened->check_trusted() : opened.error();
     if (trusted) return {DirectoryTrust::ours, ""};
-    if (trusted.error().code == Errc::not_found) {
-        const std::string target = link_target(directory);
-        if (target.empty()) return {};
-        return {DirectoryTrust::refused, directory + " is a link to " + target +
-                                             ", which is missing here; mount that directory, also "
-                                             "in a container, or remove the link"};
-    }
+    const std::string target =
+        trusted.error().code == Errc::not_found ? link_target(directory) : "";
+    if (trusted.error().code == Errc::not_found && target.empty()) return {};
     // Nothing in the directory is read. The rest decides what to tell the user.
     const Result<FileStat> found = stat_path(directory);
     const uint32_t directory_owner = found ? found->owner : 0;
@@ -111,6 +107,10 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
                 belongs_to(directory, maker) + ", not to the owner of " + db +
                     "; remove it, or, if that user set the database up, give both one owner"};
     }
+    if (!target.empty())
+        return {DirectoryTrust::refused, directory + " is a link to " + target +
+                                             ", which is missing here; mount that directory, also "
+                                             "in a container, or remove the link"};
     if (!opened || is_trusted_user(directory_owner) || directory_owner == owner)
         return {DirectoryTrust::refused, trusted.error().message};
     return {DirectoryTrust::refused, belongs_to(directory, directory_owner) + ", and " +
