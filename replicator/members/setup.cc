@@ -232,7 +232,8 @@ Result<NodeFile> set_up_primary(const Layout& layout, Viewer by) {
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     // The consent is for the file that is there, and not for one that a program makes later.
-    replace = replace && path_exists(layout.db);
+    const Result<FileStat> file = stat_path(layout.db);
+    replace = replace && file && (file->bytes > 0 || path_exists(layout.db + "-wal"));
     if (node.role == Role::replica) {
         if (replace) TANIST_TRY(replace_file(layout.replace(), {}));
         return settle(layout, node);
@@ -244,7 +245,6 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
                        " is the primary of its cluster and is never "
                        "overwritten; choose another path");
     }
-    const Result<FileStat> file = stat_path(layout.db);
     if (!file && file.error().code != Errc::not_found) return file.error();
     if (file && file->bytes > 0 && !replace) {
         return refused(layout.db +

@@ -57,7 +57,8 @@ def a_file_without_data_of_its_own_stops_no_first_sync(lab):
 
 @case
 def replace_at_an_empty_path_gives_no_later_database_up(lab):
-    create(A, 1), lab.must('init', A), start(lab, 'b', '--replace'), lab.stop('b'), start(lab, 'b'), create(B, 7)
+    create(A, 1), lab.must('init', A), start(lab, 'b', '--replace'), lab.stop('b'), pathlib.Path(B).touch()
+    start(lab, 'b', '--replace'), lab.stop('b'), start(lab, 'b'), create(B, 7)
     lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: FOREIGN in lab.problems(B))
     assert values(B) == [7]
 
