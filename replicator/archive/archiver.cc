@@ -152,6 +152,7 @@ void Archiver::publish() {
                         "data; stop the copy, then restart this daemon"
                       : conflict_;
     const bool has_base = base_ && surveyed_ == breaks_;
+    control_->archive_keep_ms.store(static_cast<uint64_t>(keep_.load().count()));
     control_.set_archive(ArchiveKind::store,
                          ArchiveReport{.through = Lsn(through_),
                                        .base = has_base ? base_->last.lsn() : Lsn(0),

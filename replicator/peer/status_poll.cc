@@ -282,7 +282,9 @@ std::string what_successor_lacks(const Json& status, const Settings& settings,
         add(" has no on_promote, so no hook runs when it leads; give it this node's hooks");
     if (said.lacks_encryption && settings.encrypt_at_rest)
         add(" has no encrypt_at_rest, so its log is plain; give it this node's setting");
-    if (settings.archive.location && said.keep.count() > 0 && said.keep < settings.archive.keep)
+    const std::chrono::milliseconds in_force(number(at(status, "archive"), "keep_ms"));
+    if (settings.archive.location && said.keep.count() > 0 &&
+        said.keep < std::max(settings.archive.keep, in_force))
         add(" has keep = " + duration_text(said.keep) +
             ", so it deletes older backups when it leads; give it this node's keep");
     for (const char* kind : {"failover", "settings", "encryption", "directory"}) {

@@ -516,10 +516,11 @@ struct ControlBlock {
     std::atomic<uint64_t> overdue_installs;
     // Primary: the GAP that stands for the `uncaptured` commits. They count until a replica has it.
     std::atomic<uint64_t> uncaptured_gap_lsn;
-    ControlTurn group_turns[5];            // in the place of `turn`; the files share them
-    std::atomic<uint64_t> unpacked_hash;   // see group/unpacked_files.h; 0: no list
-    std::atomic<uint64_t> wal_bytes_max;   // of the last service; 0: as in tanist.toml
-    std::atomic<uint64_t> unpacked_bytes;  // at least, of all files in the list of `unpacked_hash`
+    ControlTurn group_turns[5];             // in the place of `turn`; the files share them
+    std::atomic<uint64_t> unpacked_hash;    // see group/unpacked_files.h; 0: no list
+    std::atomic<uint64_t> wal_bytes_max;    // of the last service; 0: as in tanist.toml
+    std::atomic<uint64_t> unpacked_bytes;   // at least, of all files in the list of `unpacked_hash`
+    std::atomic<uint64_t> archive_keep_ms;  // in force, which may be inherited; 0: not known
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

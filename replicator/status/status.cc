@@ -122,6 +122,7 @@ Json archive_json(const Control& control) {
               {"failing", a.failing.empty() ? b.failing : a.failing}};
     if (!store) return json;
     json["has_command"] = command.has_value();
+    json["keep_ms"] = control->archive_keep_ms.load();
     json["base"] = store->base.value == 0 ? Json() : Json(store->base.value);
     // A store that is slow or silent reports no error.
     const double overdue = store->due.ns == 0 ? 0 : seconds_since(store->due.ns, boot_now());

@@ -383,3 +383,9 @@ def the_doctor_passes_no_restore_that_gives_the_data_of_a_booted_clone(lab):
     pathlib.Path('c.boot').write_text(str(uuid.uuid4())), start(lab, 'c'), eventually(lambda: glob.glob('archive/*/log/*0002-*'))
     lab.stop('c'), start(lab, 'a')
     assert 'a clone that has booted' in str(lab.tanist('doctor', 'a/x.db'))
+
+
+@case
+def the_doctor_warns_of_a_keep_below_the_one_that_was_taken_over(lab):
+    with_two_bases(lab, 'bc'), lab.stop('c'), start(lab, 'c', '--keep', '60d'), lab.must('switchover', 'a/x.db', '--to', lab.endpoint('b'))
+    eventually(lambda: commit(lab, 'b', 2) and 'has keep = 60d' in str(lab.tanist('doctor', 'b/x.db')))
