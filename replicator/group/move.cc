@@ -401,6 +401,13 @@ Status Move::create() {
         }
         return ok_status();
     };
+    // The move would overwrite the pack and the replicas, which may have the only good copies.
+    const std::string differing = from.file.group.differing();
+    if (TANIST_TRY(read_names(differing)).contains(from.file.name)) {
+        return refused(from.path +
+                       " differed from the pack, so it may be damaged; see the status, " +
+                       "and move it after you have removed " + differing);
+    }
     TANIST_TRY(open_old_file());
     const auto refuse_moved = [&](const PageList&) -> Status {
         if (!TANIST_TRY(view.successor())) return view.check();

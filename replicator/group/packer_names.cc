@@ -522,11 +522,17 @@ Status Packer::find_renames() {
     for (const auto& [from, rename] : renames) {
         if (behind_.contains(from)) TANIST_TRY(keep_behind(from, std::get<0>(rename)));
     }
+    const Result<NameSet> differing = renames.empty() ? NameSet() : read_names(layout_.differing());
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {
         const auto& [to, file, known] = rename;
         start_over(from);
         start_over(to);
+        // A renamed file is read whole, so its damage would travel. The replicas must keep a copy.
+        if (unrecorded_.contains(from) || (differing && differing->contains(from))) {
+            touch(to).overwritten = true;
+            unrecorded_.insert(to);
+        }
         TANIST_TRY(pack_->rename(file, from, to));
         ledger_.set(to, known);
         control_->group.renamed.fetch_add(1);

@@ -240,6 +240,33 @@ def verify_every_reports_a_changed_file_of_the_primary_and_does_not_replicate_it
 
 
 @case
+def a_file_that_differed_from_the_pack_is_not_moved(lab):
+    lab.cluster('cd')
+    with change_unseen(lab, 8188):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+    assert 'may be damaged' in str(lab.tanist('move', A, '--to', 'c')) and values(B) == ['good']
+
+
+@case
+def the_rename_of_a_file_that_differed_leaves_the_replicas_a_good_copy(lab):
+    with change_unseen(lab, 8188):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+    os.rename(A, 'a/z.db'), shows('b/z.db', 'evil'), eventually(lambda: 'z.db' in open('a/.group-tanist/differing').read())
+    assert removed('b') == [['good']]
+
+
+@case
+def a_rename_hides_no_difference_of_a_replica(lab):
+    lab.small_disk('b'), create(A, "'good'", megabytes=1), lab.cluster(), lab.stop('b')
+    with open(B, 'r+b') as file, mmap.mmap(file.fileno(), 0) as mapped:
+        mapped[8188] = mapped[8188]
+        lab.start('b'), lab.streams('a'), eventually(lambda: not any(path.endswith('x.db-wal') for path in lab.open_files('b')))
+        mapped[8188:8192] = b'evil'
+    eventually(lambda: lab.tanist('verify', 'a') and 'x.db differs' in lab.problems('b')), os.rename(A, 'a/z.db')
+    shows('b/z.db', 'good'), eventually(lambda: not lab.problems('b'))
+
+
+@case
 def verify_every_reports_a_damaged_header_on_the_primary(lab):
     with change_unseen(lab, 0):
         eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
