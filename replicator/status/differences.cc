@@ -19,9 +19,9 @@ std::string why_files_differ(const Layout& group, Role role) {
     if (names->size() > 1) files += " (and " + std::to_string(names->size() - 1) + " more)";
     if (role == Role::replica) {
         return files +
-               " differs from the pack; run tanist resync on the primary, touch each file that is "
-               "named in " +
-               group.differing() + ", and run tanist verify on the primary";
+               " differs from the pack; if tanist verify on the primary finds a difference, run "
+               "tanist resync there; then touch each file that is named in " +
+               group.differing() + ", and verify again";
     }
     return files +
            " differed from the pack; compare it with another node's copy, replace it if it is "
