@@ -206,6 +206,7 @@ void define_copies(Definition& app, Options& o) {
     app.command("move", "Move a database to another group whose primary is on this machine")
         .argument("database", o.target, "a database of a group")
         .argument("--to", o.to, "the other group's directory, or a directory or new name in it")
+        .flag("--force", o.force, "move it although only the old group encrypts its archive")
         .runs(run_move, "  tanist move /srv/small/acme.db --to /srv/large\n",
               {Enter::node, FileOfGroup::taken});
     app.command("degrade", "Let commits pass without replicas, until enough have caught up")

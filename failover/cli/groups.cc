@@ -6,6 +6,7 @@
 
 #include "replicator/archive/lineage.h"
 #include "replicator/base/text/utc_time.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/state/diverged.h"
 #include "replicator/config/state/led.h"
 #include "replicator/group/file_copy.h"
@@ -65,6 +66,14 @@ Result<std::string> extract_copy(const GroupCopy& copy, const std::string& direc
     TANIST_TRY(sync_directory(directory_of(copy.out)));
     if (damaged.empty()) return unchecked.empty() ? "" : say_databases(unchecked);
     return corrupt(copy.out + " was written, but integrity_check fails for:" + damaged);
+}
+
+Status refuse_plain_archive(const Layout& from, const Layout& to) {
+    if (!TANIST_TRY(read_settings_with_rule(from)).encrypt_at_rest) return ok_status();
+    const Settings next = TANIST_TRY(read_settings_with_rule(to));
+    if (next.encrypt_at_rest || !next.archive.location) return ok_status();
+    return refused(from.root() + " has encrypt_at_rest, and " + to.root() +
+                   " would archive the database without it; set it there, or add --force");
 }
 
 }  // namespace
@@ -237,6 +246,7 @@ Exit run_move(const Options& options) {
         return invalid((from ? next.db : old.db) +
                        " matches the patterns of no group; see: tanist init --help");
     }
+    if (!options.force) TANIST_TRY(refuse_plain_archive(from->group, to->group));
     static std::atomic<bool> cancelled{false};
     for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
         if (std::signal(number, [](int) { cancelled = true; }) == SIG_IGN)
