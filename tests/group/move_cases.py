@@ -384,3 +384,17 @@ def the_file_that_a_move_leaves_is_sound_if_its_views_just_fill_a_page(lab):
         lab.must('move', path, '--to', 'c')
         with stock(path) as db:
             assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
+
+
+@case
+def a_move_from_an_encrypted_group_to_a_plain_archive_needs_force(lab):
+    create('a/x.db', 1), lab.cluster('ab', encrypt_at_rest='true'), lab.cluster('cd', archive=lab.folder + '/archive')
+    assert 'without it' in str(lab.tanist('move', 'a/x.db', '--to', 'c')) and not os.path.exists('c/x.db')
+    lab.must('move', 'a/x.db', '--to', 'c', '--force'), shows('d/x.db', 1)
+
+
+@case
+def no_diverged_copy_is_compared_with_the_rest_of_a_moved_database(lab):
+    two_groups(lab), lab.kill('b'), insert(db := lab.connect('a/x.db'), 2), db.close(), lab.must('backup', 'a', 'packed'), lab.kill('a')
+    lab.start('b'), lab.fail_over(), lab.start('a'), lab.streams('b'), lab.must('move', 'b/x.db', '--to', 'c'), lab.streams('b')
+    eventually(lambda: 'moved to another group' in str(lab.tanist('diverged', 'export', 'a', 'x.db', 'out.db')))

@@ -133,15 +133,22 @@ Exit export_of_group(const Options& options) {
     Json saved = TANIST_TRY(find_saved_database(options));
     const std::string copy = saved["path"], database = layout.path_of(saved["name"]);
     if (!TANIST_TRY(is_there(database)))
-        return refused(database + " does not exist, so all of its copy is missing there: " + copy);
+        return refused(
+            database +
+            " does not exist; unless it was renamed, all of its copy is missing there: " + copy);
     TANIST_TRY(refuse_unreplaced_file(layout, saved["name"]));
+    if (const auto bytes = packed_bytes(linked_sqlite(), layout, saved["name"]); !bytes)
+        return Error(bytes.error()).in(copy + " cannot be compared with " + database);
     Status exported = export_saved_database(copy, database, options.out);
     if (!exported && exported.error().code == Errc::invalid)
         return invalid(copy + " and " + database +
                        " differ in page size or journal mode; compare them with sqldiff");
     TANIST_TRY(exported);
     saved["out"] = options.out;
-    return print_done(saved, options.out + ": " + kAboutExport, options.json);
+    return print_done(saved,
+                      options.out + ": " + kAboutExport + "\nThe copy was compared with " +
+                          database + ". If another database has taken that name, apply no row.",
+                      options.json);
 }
 
 // The tails of earlier epochs than the node's data. The daemon may still need the others: they tell
