@@ -71,7 +71,8 @@ Result<std::string> extract_copy(const GroupCopy& copy, const std::string& direc
 Status refuse_plain_archive(const Layout& from, const Layout& to) {
     if (!TANIST_TRY(read_settings_with_rule(from)).encrypt_at_rest) return ok_status();
     const Settings next = TANIST_TRY(read_settings_with_rule(to));
-    if (next.encrypt_at_rest || !next.archive.location) return ok_status();
+    const bool archives = next.archive.location || at(status_document(to), "archive").is_object();
+    if (next.encrypt_at_rest || !archives) return ok_status();
     return refused(from.root() + " has encrypt_at_rest, and " + to.root() +
                    " would archive the database without it; set it there, or add --force");
 }

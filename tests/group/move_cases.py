@@ -394,6 +394,12 @@ def a_move_from_an_encrypted_group_to_a_plain_archive_needs_force(lab):
 
 
 @case
+def a_move_from_an_encrypted_group_to_a_plain_archive_command_needs_force(lab):
+    create('a/x.db', 1), lab.cluster('ab', encrypt_at_rest='true'), lab.cluster('cd', '--archive-command', 'cat %p >/dev/null')
+    assert 'without it' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+@case
 def no_diverged_copy_is_compared_with_the_rest_of_a_moved_database(lab):
     two_groups(lab), lab.kill('b'), insert(db := lab.connect('a/x.db'), 2), db.close(), lab.must('backup', 'a', 'packed'), lab.kill('a')
     lab.start('b'), lab.fail_over(), lab.start('a'), lab.streams('b'), lab.must('move', 'b/x.db', '--to', 'c'), lab.streams('b')
