@@ -198,6 +198,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     close();
     // The stamp of the repair could cover the rest of a copy.
     if (boot_now() < awaits_copy_until_ && is_being_written(path_)) return written_by_other(path_);
+    if (!found && !refuse_inner_group(layout_.root(), name_)) return true;  // it is that group's
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
         return found ? alone.error() : Result<bool>(true);

@@ -386,7 +386,12 @@ Status Unpacker::scan(bool is_routine) {
     const Result<int64_t> last = pack_->last_change();
     if (!names || !last) return names ? last.error() : names.error();
     scan_due_ = boot_now() + kRescanEvery;
-    for (const std::string& directory : watch_->patterns().directories()) {
+    const std::set<std::string> directories = watch_->patterns().directories();
+    for (const auto problems = ledger_.problems(); const auto& [name, problem] : problems) {
+        if (name.starts_with("./") && !directories.contains(name.substr(2)))
+            ledger_.set_problem(name, ok_status());
+    }
+    for (const std::string& directory : directories) {
         Status listed = make_parents(layout_.root(), directory);
         if (listed) listed = watch_->list(directory, "", *names);
         if (listed) listed = watch_->patterns().mark(layout_, directory);

@@ -172,3 +172,20 @@ def a_replica_keeps_a_link_until_its_copy_fits(lab):
     lab.start('b'), reports(lab, 'b', 'make room')
     assert values('b/y.db') == [1]
     os.remove('b/filler'), eventually(lambda: os.stat('b/y.db').st_nlink == 1)
+
+
+@case
+def a_restore_and_a_rename_at_once_leave_the_replicas_a_copy(lab):
+    create('a/x.db', 1), shutil.copy('a/x.db', 'backup'), lab.cluster(), insert(db := lab.waiting('a/x.db', 'applied:1'), 2), db.close()
+    eventually(lambda: not any(path.endswith('/x.db') for path in lab.open_files('a'))), lab.streams('a')
+    subprocess.run('cp backup a/x.db && mv a/x.db a/z.db', shell=True), shows('b/z.db', 1)
+    assert [1, 2] in removed('b')
+
+
+@case
+def a_replica_goes_on_when_its_own_inner_group_has_left_the_patterns(lab):
+    create('a/x.db'), lab.cluster(), os.mkdir('b/sub', 0o700), create('b/sub/t.db', 7), lab.must('init', 'b/sub'), lab.stop('a')
+    os.mkdir('a/sub', 0o700), create('a/sub/t.db', 1), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'sub/*.db'), lab.start('a')
+    eventually(lambda: 'is another group' in lab.problems('b')), lab.stop('a'), lab.must('init', 'a', '--drop', '--pattern', '*.db')
+    lab.start('a'), eventually(lambda: not lab.problems('b')), lab.streams('a')
+    assert values('b/sub/t.db') == [7]
