@@ -66,6 +66,10 @@ class PackJob {
     bool has_changed() const { return !changed_.empty(); }
     // A mark or the end of a move changes only page 1.
     bool has_changed_data() const { return has_changed() && changed_.back() != 1; }
+    // Whether it compares each page of a file that has one of these lives.
+    bool reads_all_of(const std::set<int64_t>& lives) const {
+        return lives.contains(file_.life) && suspects_.size() >= file_.pages;
+    }
     bool reads_page_1() const { return !suspects_.empty() && suspects_.front() == 1; }
 
   private:

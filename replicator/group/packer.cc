@@ -41,7 +41,7 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     allow_many_descriptors();
-    comparison_.resume(ledger_.names());
+    resume_comparison();
     const std::string extra = watch_.patterns().first_missing_in(configured);
     if (extra.empty() || configured == Patterns()) return;
     const std::string sentence =

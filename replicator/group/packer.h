@@ -148,6 +148,8 @@ class Packer {
     Status take_backlog();
     void show_unpacked();
     void compare_stamps();
+    void resume_comparison();
+    void keep_doubts(const std::map<std::string, std::string>& new_names);
     void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
     Status check_reads(Nanos longest) const;
@@ -246,7 +248,8 @@ class Packer {
     Instant comparison_due_;
     Worker worker_;
     std::future<Worker::Then> overdue_comparison_;  // has the last of `compared_views_`
-    NameSet unrecorded_;  // they differ, and Layout::differing() lacks them
+    NameSet unrecorded_;                 // they differ, and Layout::differing() lacks them
+    std::set<int64_t> differing_lives_;  // of the files that differ; see resume_comparison()
     std::thread thread_;
 };
 

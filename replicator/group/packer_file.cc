@@ -389,8 +389,8 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     }
     if (job->reads_page_1() && TANIST_TRY(has_foreign_mark(view, known))) job->take_for_other();
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
-    if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
-        job->take_for_other();
+    const bool is_copy = work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode);
+    if (is_copy || job->reads_all_of(differing_lives_)) job->take_for_other();
     if (commits_wait()) job->take_for_awaited();
     job->reuse(work.unfinished);
     drop_job(work);

@@ -379,7 +379,17 @@ void Packer::compared(const ComparisonQueue::Turn& turn, uint32_t pages,
     if (is_equal && *is_equal) return comparison_.advance(pages);
     note(NoteLevel::error, "a database differs from the pack", {{"name", turn.name}});
     unrecorded_.insert(turn.name);
+    differing_lives_.insert(ledger_.get(turn.name).life);
     comparison_.finish();
+}
+
+// The difference travels when the file is read whole, and the replicas must then keep a copy. That
+// gives the file another life, so it happens once.
+void Packer::resume_comparison() {
+    comparison_.resume(ledger_.names());
+    const Result<NameSet> names = read_names(layout_.differing());
+    for (const std::string& name : names ? *names : NameSet())
+        differing_lives_.insert(ledger_.get(name).life);
 }
 
 // Runs between the rounds. The next round meets any error of the pack, and reports it.
@@ -476,6 +486,23 @@ Status Packer::keep_behind(const std::string& from, const std::string& to) {
     return write_names(layout_.behind(), behind_);
 }
 
+// What is known against a file goes to its new name. A full disk must not stop the rename.
+void Packer::keep_doubts(const std::map<std::string, std::string>& new_names) {
+    if (new_names.empty()) return;
+    NameSet overwritten;
+    for (const auto& [from, to] : new_names) {
+        if (std::exchange(touch(from).overwritten, false)) overwritten.insert(to);
+    }
+    for (const std::string& name : overwritten) touch(name).overwritten = true;
+    const Result<NameSet> listed = read_names(layout_.differing());
+    NameSet before = unrecorded_, after;
+    if (listed) before.insert(listed->begin(), listed->end());
+    for (const std::string& name : before)
+        after.insert(new_names.contains(name) ? new_names.at(name) : name);
+    if (after == before) return;
+    unrecorded_ = listed && write_names(layout_.differing(), after) ? NameSet() : after;
+}
+
 // All renames are found before any is made, because the old name of one may be the new name of
 // another. They precede the jobs, so a reused name does not displace the data that it had.
 Status Packer::find_renames() {
@@ -522,17 +549,14 @@ Status Packer::find_renames() {
     for (const auto& [from, rename] : renames) {
         if (behind_.contains(from)) TANIST_TRY(keep_behind(from, std::get<0>(rename)));
     }
-    const Result<NameSet> differing = renames.empty() ? NameSet() : read_names(layout_.differing());
+    std::map<std::string, std::string> new_names;
+    for (const auto& [from, rename] : renames) new_names[from] = std::get<0>(rename);
+    keep_doubts(new_names);
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {
         const auto& [to, file, known] = rename;
         start_over(from);
         start_over(to);
-        // A renamed file is read whole, so its damage would travel. The replicas must keep a copy.
-        if (unrecorded_.contains(from) || (differing && differing->contains(from))) {
-            touch(to).overwritten = true;
-            unrecorded_.insert(to);
-        }
         TANIST_TRY(pack_->rename(file, from, to));
         ledger_.set(to, known);
         control_->group.renamed.fetch_add(1);

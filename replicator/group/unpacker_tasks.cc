@@ -322,8 +322,11 @@ void Unpacker::compared(const std::string& name, uint32_t pages, const Result<bo
 // This only spares a copy: an update makes both names equal to the pack in any case.
 void Unpacker::rename(const Pack::Change& change) {
     const Behind& old = touch(change.old_name);
-    // The new name gets the pack's pages, and the old one leaves the list.
-    if (differing_.contains(change.old_name)) return comparison_.add({change.old_name});
+    // Either side may be damaged, so the difference goes to the new name until both are compared.
+    if (differing_.contains(change.old_name)) {
+        differing_.insert(change.name);
+        comparison_.add({change.old_name, change.name});
+    }
     if (old.is_long || doubted_.contains(change.old_name) || old.failing_since.ns != 0 ||
         open_.contains(change.name) || !may_begin(change.old_name) || !may_begin(change.name))
         return;

@@ -24,7 +24,8 @@ std::string why_files_differ(const Layout& group, Role role) {
                group.differing() + ", and verify again";
     }
     return files +
-           " differed from the pack; compare it with another node's copy, replace it if it is "
+           " differed from the pack; compare it with a replica's copy, also in removed/ there, "
+           "replace it if it is "
            "damaged or else touch it, and remove " +
            group.differing();
 }
