@@ -82,11 +82,8 @@ std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
 }
 
 // A nightly backup of a replica that has stopped following would succeed for ever. "": no doubt.
-std::string warning_of(const Layout& layout) {
-    const ActingAsOwner owner(layout.db);
-    const std::optional<GroupFile> file = find_group(layout);
-    const Layout& node = file ? file->group : layout;
-    const Json status = status_document(node);
+std::string why_copy_is_old(const Layout& node, const std::optional<GroupFile>& file,
+                            const Json& status) {
     if (const std::string why = why_behind(node, status); !why.empty())
         return "the copy may be old, because this node " + why + "; see: tanist status " +
                node.argument();
@@ -107,7 +104,17 @@ std::string warning_of(const Layout& layout) {
         if (file && (name == file->name || (is_replica && (name == "." || name == ".problems"))))
             return "the copy may be old: " + sentence;
     }
-    return text(at(status, "problems"), "differs");
+    return "";
+}
+
+std::string warning_of(const Layout& layout) {
+    const ActingAsOwner owner(layout.db);
+    const std::optional<GroupFile> file = find_group(layout);
+    const Layout& node = file ? file->group : layout;
+    const Json status = status_document(node);
+    const std::string differs = text(at(status, "problems"), "differs");
+    const std::string old = why_copy_is_old(node, file, status);
+    return differs + (differs.empty() || old.empty() ? "" : "; also, ") + old;
 }
 
 // The packer would take a second WAL for the file's state, and the replicas would go back.
