@@ -4,6 +4,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/primary/pages/page_access.h"
+#include "replicator/status/differences.h"
 
 namespace tanist {
 namespace {
@@ -64,9 +65,11 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
             .keys = settings.encrypt_at_rest ? ArchiveKeys{key} : ArchiveKeys{},
             .is_key_named = !settings.encrypt_at_rest_key.empty(),
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
-            .primary = ArchivedLog{log, settings.segment_bytes(),
-                                   [&capture] { return capture.view().log_bytes.load(); },
-                                   [&capture] { capture.request_epoch_record(); }}},
+            .primary = ArchivedLog{
+                log, settings.segment_bytes(),
+                [&capture] { return capture.view().log_bytes.load(); },
+                [&capture] { capture.request_epoch_record(); },
+                [layout, &control] { return doubt_of_primary(layout, control) != Doubt::none; }}},
         control);
 }
 

@@ -93,6 +93,8 @@ void Verifier::run() {
 }
 
 Result<std::string> Verifier::carry_out(const Order& order) {
+    if (!order.resync.empty() && path_exists(layout_.differs()))
+        return refused(why_node_differs(layout_, Role::primary));
     if (!order.resync.empty()) TANIST_TRY(resync(order.resync));
     const Instant began = boot_now();
     const Outcome whole = TANIST_TRY(compare_whole());
@@ -107,9 +109,17 @@ void Verifier::heard(const std::string& endpoint, PeerState state) {
     if (state == PeerState::syncing) {
         open_ask_.awaited.erase(endpoint);
         synced_.insert(endpoint);
+        if (endpoint != repaired_) keep_untold_doubt();
     }
     if (state == PeerState::streaming && open_ask_.awaited.contains(endpoint))
         send_(endpoint, sent_ask_);
+}
+
+// A sync makes a replica equal to this database, which then proves nothing.
+void Verifier::keep_untold_doubt() const {
+    if (doubt_of_primary(layout_, control_) != Doubt::untold) return;
+    if (const Status kept = keep_differs(layout_, true); !kept)
+        note(NoteLevel::error, "a sync hides a difference", {{"reason", kept.error().message}});
 }
 
 std::set<std::string> Verifier::take_synced() {
@@ -194,7 +204,8 @@ Result<Verifier::Outcome> Verifier::compare_whole() {
     return compare_pages(std::move(copies), 1, Extent::whole);
 }
 
-void Verifier::conclude(const Outcome& whole) {
+void Verifier::conclude(Outcome whole) {
+    whole.is_untold |= path_exists(layout_.differs());  // this node is no measure
     if (!whole.is_untold) send_verdicts(whole);
     keep_result(whole);
     finish_pass(whole);

@@ -112,7 +112,7 @@ class Verifier {
     std::vector<Copy> replicas() const;
     std::vector<Copy> wait_for_replicas(Lsn since);
     Result<Outcome> compare_whole();
-    void conclude(const Outcome& whole);
+    void conclude(Outcome whole);
     void send_verdicts(const Outcome& outcome) const;
     Result<Outcome> compare_pages(std::vector<Copy> copies, uint32_t first, Extent extent);
     Result<Outcome> compare_since(Lsn since, std::vector<Copy> copies, uint32_t first,
@@ -123,6 +123,7 @@ class Verifier {
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked, Work& work);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
+    void keep_untold_doubt() const;
     std::set<std::string> take_synced();
     Status may_go_on(Work& work) const;
     Status take_log(Work& work);

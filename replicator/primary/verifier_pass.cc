@@ -96,9 +96,10 @@ Status Verifier::confirm_difference(const std::vector<Copy>& suspects) {
     keep_schedule();
     Outcome whole = TANIST_TRY(compare_whole());
     // A replica that is told of a difference leaves its load balancer, and refuses a promotion. If
-    // no replica equals this database, this one may be the damaged side.
+    // no replica equals this database, this one may be the damaged side. A late replica may have
+    // skipped the very pages.
     const auto is_equal = [](const Copy& copy) {
-        return copy.why_not.empty() && copy.differing.empty();
+        return copy.why_not.empty() && copy.differing.empty() && !copy.applies_late;
     };
     whole.is_untold = std::ranges::none_of(whole.copies, is_equal);
     conclude(whole);

@@ -137,6 +137,21 @@ bool is_untold(const Json& verified, const std::string& endpoint) {
     return false;
 }
 
+// A removed member's entry counts neither for this node nor against it.
+Doubt doubt_of_primary(const Layout& layout, const Control& control) {
+    if (path_exists(layout.differs())) return Doubt::marked;
+    const Result<Json> verified = verified_json(layout, control);
+    bool has_equal = false, has_unequal = false;
+    for (const Json& found : verified ? at(*verified, "replicas") : Json()) {
+        if (!control.peer_at(text(found, "endpoint"))) continue;
+        if (flag(found, "untold")) return Doubt::untold;
+        const bool differs = number(found, "differing_pages") != 0;
+        has_unequal |= differs;
+        has_equal |= !differs && flag(found, "compared");
+    }
+    return has_unequal && !has_equal ? Doubt::told : Doubt::none;
+}
+
 std::string why_unequal(const Json& status) {
     for (const Json& replica : at(status, "replicas")) {
         const std::string endpoint = text(replica, "endpoint");
@@ -185,7 +200,7 @@ std::string why_node_differs(const Layout& layout, Role role) {
                layout.differs();
     }
     return layout.named() +
-           " differed from the former primary and may be damaged; compare it with another node's "
+           " differed from another node and may be damaged; compare it with another node's "
            "copy before any resync, and remove " +
            layout.differs();
 }

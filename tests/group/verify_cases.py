@@ -88,6 +88,38 @@ def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab
 
 
 @case
+def a_sync_that_nobody_ordered_ends_no_doubt_of_the_primary(lab):
+    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1), lab.stop('a')
+    run(A, 'INSERT INTO t VALUES(5)'), start(lab, 'a'), eventually(lambda: 5 in values(B)), lab.must('verify', A)
+    assert 'may be damaged' in lab.problems(A) and 'before any resync' in str(lab.tanist('resync', A, 'b'))
+    os.remove(A + '-tanist/differs'), eventually(lambda: not lab.problems(A))
+
+
+@case
+def a_copy_of_a_doubted_primary_blames_no_replica(lab):
+    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1)
+    start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c'), lab.tanist('verify', A), insert(lab.waiting(A, 'applied:2'), 1)
+    assert 'may be damaged' in lab.problems(A) and not lab.problems(B)
+
+
+@case
+def a_primary_that_may_be_damaged_keeps_the_good_base(lab):
+    archives = '--archive', lab.folder + '/archive', '--archive-every', '20ms'
+    with map_for_unseen_writes(lab, 409700) as mapped:
+        set_up(lab), lab.stop('a'), start(lab, 'a', *archives), lab.wait_archived(A)
+        mapped[409700] ^= 1
+    lab.tanist('verify', A), lab.stop('a'), start(lab, 'a', *archives, '--base-every', '100ms', '--keep', '200ms'), insert(db := lab.waiting(A, 'applied:1'), 1)
+    eventually(lambda: 'no base is made' in lab.problems(A)), lab.stop('a'), lab.must('restore', 'archive', 'out.db')
+    assert digest('out.db') == digest(B) != digest(A)
+
+
+@case
+def the_backup_of_a_replica_without_its_primary_warns_of_its_difference(lab):
+    damage_primary(lab), lab.tanist('verify', A), eventually(lambda: 'differs' in lab.problems(B)), lab.kill('a')
+    eventually(lambda: all(word in lab.must('backup', B, f'{uuid.uuid4()}.db')['warning'] for word in ('differs from its primary; run', 'also, the copy may be old')))
+
+
+@case
 def a_difference_outlasts_a_new_address_of_its_replica(lab):
     damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1), lab.stop('b')
     start(lab, 'b', '--listen', lab.endpoint('new')), lab.must('members', 'move', A, 'b', lab.endpoint('new'))
@@ -251,7 +283,16 @@ def a_file_that_differed_from_the_pack_is_not_moved(lab):
 def the_rename_of_a_file_that_differed_leaves_the_replicas_a_good_copy(lab):
     with change_unseen(lab, 8188):
         eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
-    os.rename(A, 'a/z.db'), shows('b/z.db', 'evil'), eventually(lambda: 'z.db' in open('a/.group-tanist/differing').read())
+    os.rename(A, 'a/z.db'), shows('b/z.db', 'evil')
+    assert removed('b') == [['good']] and lab.problems('a').startswith('z.db differed')
+
+
+@case
+def a_commit_to_a_file_that_differed_leaves_the_replicas_one_good_copy(lab):
+    with change_unseen(lab, 8188):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+    lab.stop('a'), run(A, 'INSERT INTO ballast VALUES(1)'), lab.start('a'), shows(B, 'evil')
+    run(A, 'INSERT INTO t VALUES(2)'), eventually(lambda: 2 in values(B))
     assert removed('b') == [['good']]
 
 
@@ -263,7 +304,8 @@ def a_rename_hides_no_difference_of_a_replica(lab):
         lab.start('b'), lab.streams('a'), eventually(lambda: not any(path.endswith('x.db-wal') for path in lab.open_files('b')))
         mapped[8188:8192] = b'evil'
     eventually(lambda: lab.tanist('verify', 'a') and 'x.db differs' in lab.problems('b')), os.rename(A, 'a/z.db')
-    shows('b/z.db', 'good'), eventually(lambda: not lab.problems('b'))
+    shows('b/z.db', 'evil'), eventually(lambda: lab.problems('b').startswith('z.db differs from'))
+    os.utime('b/z.db'), shows('b/z.db', 'good')
 
 
 @case
