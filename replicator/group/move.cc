@@ -408,6 +408,12 @@ Status Move::create() {
                        " differed from the pack, so it may be damaged; see the status, " +
                        "and move it after you have removed " + differing);
     }
+    // Our open would join a WAL to a file that the daemon leaves alone, or make a second WAL.
+    for (const auto& [about, sentence] : read_group_problems(from.file.group)) {
+        if (about != from.file.name) continue;
+        const auto late = TANIST_TRY(await_packer(api, from.file.group, about));
+        if (!late.empty()) return refused("nothing was moved: " + late.begin()->second);
+    }
     TANIST_TRY(open_old_file());
     const auto refuse_moved = [&](const PageList&) -> Status {
         if (!TANIST_TRY(view.successor())) return view.check();
