@@ -542,7 +542,8 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
     if (!control || !packer_runs(layout, *control)) {
         const FilesCompared files = TANIST_TRY(compare_files(api, layout, only));
         for (const auto& [name, why] : files.differing) {
-            if (!lacks_packed_wal(api, layout, name)) late[name] = "no primary's daemon runs here";
+            if (!lacks_packed_wal(api, layout, name) && !follows_pack(layout, name))
+                late[name] = "no primary's daemon runs here";
         }
         return late;
     }

@@ -404,3 +404,19 @@ def no_diverged_copy_is_compared_with_the_rest_of_a_moved_database(lab):
     two_groups(lab), lab.kill('b'), insert(db := lab.connect('a/x.db'), 2), db.close(), lab.must('backup', 'a', 'packed'), lab.kill('a')
     lab.start('b'), lab.fail_over(), lab.start('a'), lab.streams('b'), lab.must('move', 'b/x.db', '--to', 'c'), lab.streams('b')
     eventually(lambda: 'moved to another group' in str(lab.tanist('diverged', 'export', 'a', 'x.db', 'out.db')))
+
+
+@case
+def a_file_beside_the_wal_of_the_former_one_is_not_moved(lab):
+    two_groups(lab), lab.program('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2), create('other', 7), os.rename('other', 'a/x.db')
+    eventually(lambda: lab.databases('a')['problems']), (before := pathlib.Path('a/x.db').read_bytes())
+    assert 'nothing was moved' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    assert pathlib.Path('a/x.db').read_bytes() == before and not os.path.exists('c/x.db')
+
+
+@case
+def a_backup_warns_of_an_interrupted_move(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        mover.kill()
+    assert 'a move was interrupted' in lab.must('backup', 'c/x.db', 'copy.db')['warning']

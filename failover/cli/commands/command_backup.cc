@@ -1,6 +1,7 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/which_database.h"
 #include "replicator/config/patterns.h"
+#include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
@@ -99,6 +100,9 @@ std::string why_copy_is_old(const Layout& node, const std::optional<GroupFile>& 
     if (file && text(status, "role") == "primary" && follows_pack(node, file->name))
         return "the copy may be old, because this file has not caught up since the promotion; "
                "repeat this when it takes writes";
+    if (const std::string move = node.is_group() ? describe_interrupted_move(node) : "";
+        !move.empty())
+        return "the copy may be old, because " + move;
     const bool is_replica = text(status, "role") == "replica";
     for (const auto& [name, sentence] : read_group_problems(node)) {
         if (file && (name == file->name || (is_replica && (name == "." || name == ".problems"))))
