@@ -1,3 +1,4 @@
+#include "failover/adapters/hard_state_store.h"
 #include "failover/cli/node_command.h"
 #include "failover/cli/which_database.h"
 #include "replicator/base/text/printable.h"
@@ -13,6 +14,14 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kMembersPatience = 30s;
+
+bool is_suspect(const Layout& layout) {
+    const Result<Identity> self = Identity::load(layout.identity());
+    if (!self) return false;
+    const auto store =
+        failover::HardStateStore::open(layout.directory, self->key(), false, Epoch(0));
+    return store && store->found().hard_state && store->found().hard_state->suspect;
+}
 
 // On the primary's machine the files are changed. The daemon notices that, and need not run.
 Result<Json> carry_out(Options options, Kind kind) {
@@ -167,6 +176,7 @@ Exit run_members_move(const Options& options) {
 Exit run_members_forget_voters(const Options& options) {
     const Layout layout(options.target);
     const Result<MemberList> before = read_member_list(layout);
+    const bool was_suspect = is_suspect(layout);
     const Status done = forget_voters(layout);
     audit_outcome(layout, "members forget-voters", layout.db, done);
     if (!done) return done.error();
@@ -174,7 +184,12 @@ Exit run_members_forget_voters(const Options& options) {
     // Only the founder needed these settings, and the options of the next daemon are not known.
     const Result<failover::Config> config = before ? config_of(*before) : before.error();
     if (config && !before->voters.empty()) {
+        const std::string loss =
+            was_suspect ? "this node may lack confirmed commits, and no promotion will say so now; "
+                          "let another node lead, if one has its data; also, "
+                        : "";
         membership["warning"] =
+            loss +
             "the primary now obeys only its own settings; to keep the voters' rules, it needs " +
             settings_of(*config);
         note(NoteLevel::warning, text(membership, "warning"));
