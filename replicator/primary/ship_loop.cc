@@ -257,7 +257,8 @@ void ShipLoop::receive_all() {
                 step(peer, replica_progress_event::LinkFailed{set_back.error().message});
                 continue;
             }
-            if (*set_back) {
+            if (*set_back) set_back_in_ = options_.self.epoch;
+            if (set_back_in_ == options_.self.epoch) {
                 options_.superseded({options_.self.epoch, peer.member.endpoint, true});
                 step(peer, replica_progress_event::LinkFailed{kPrimaryIsBehind});
                 continue;

@@ -197,6 +197,8 @@ class ShipLoop {
     std::optional<Instant> expects_until_;  // as in the control block
     Lsn unexpected_after_;                  // the last commit after which none was expected
     SyncJob jobs_ = 0;
+    // This node has reused positions of that epoch. No further replica may follow them.
+    std::optional<Epoch> set_back_in_;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;
     Rearm order_rearm_;
