@@ -28,7 +28,7 @@ struct ArchivedLog {
     uint64_t file_bytes;                       // this many new bytes are archived without delay
     std::function<uint64_t()> bytes_appended;  // a running total
     std::function<void()> append_record;       // appends a record without pages soon
-    std::function<bool()> may_be_damaged;      // by the last comparison with the replicas
+    std::function<std::string()> doubt;  // why the archive may be better than the database, or ""
 };
 
 struct ArchiverOptions {

@@ -63,12 +63,11 @@ Status Archiver::maintain_bases() {
     Survey found = TANIST_TRY(survey_and_publish());
     if (!options_.primary) return assist_primary(found);
     survey_due_ = boot_now() + survey_interval(options_.settings);
-    // The newest base and the log files after it may be the last good copy.
-    if (found.latest && options_.primary->may_be_damaged()) {
+    // The archive may have the last good copy. After a gap, later commits need a base all the same.
+    if (const std::string doubt = options_.primary->doubt(); !doubt.empty()) {
+        if (!found.latest) TANIST_TRY(make_base());
         base_is_due_ = false;
-        return invalid(
-            "this database may be the damaged side of a difference, so no base is made and no file "
-            "expires; see its status");
+        return invalid(doubt + ", so no file expires, and only a gap gets a new base");
     }
     Nanos patience = patience_for_replicas();
     const bool offered = !found.catalog.offers.empty();

@@ -45,6 +45,14 @@ class PrimaryDatabase final : public LiveDatabase {
     CaptureLoop& capture_;
 };
 
+std::string doubt_of(const Layout& layout, const Control& control) {
+    if (const Result<NodeFile> node = read_node_file(layout.node()); node && node->behind)
+        return "this node was set back";
+    return may_be_damaged_side(layout, control)
+               ? "this database may be the damaged side of a difference"
+               : "";
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, const Layout& layout,
@@ -65,11 +73,10 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
             .keys = settings.encrypt_at_rest ? ArchiveKeys{key} : ArchiveKeys{},
             .is_key_named = !settings.encrypt_at_rest_key.empty(),
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
-            .primary = ArchivedLog{
-                log, settings.segment_bytes(),
-                [&capture] { return capture.view().log_bytes.load(); },
-                [&capture] { capture.request_epoch_record(); },
-                [layout, &control] { return doubt_of_primary(layout, control) != Doubt::none; }}},
+            .primary = ArchivedLog{log, settings.segment_bytes(),
+                                   [&capture] { return capture.view().log_bytes.load(); },
+                                   [&capture] { capture.request_epoch_record(); },
+                                   [layout, &control] { return doubt_of(layout, control); }}},
         control);
 }
 

@@ -109,17 +109,9 @@ void Verifier::heard(const std::string& endpoint, PeerState state) {
     if (state == PeerState::syncing) {
         open_ask_.awaited.erase(endpoint);
         synced_.insert(endpoint);
-        if (endpoint != repaired_) keep_untold_doubt();
     }
     if (state == PeerState::streaming && open_ask_.awaited.contains(endpoint))
         send_(endpoint, sent_ask_);
-}
-
-// A sync makes a replica equal to this database, which then proves nothing.
-void Verifier::keep_untold_doubt() const {
-    if (doubt_of_primary(layout_, control_) != Doubt::untold) return;
-    if (const Status kept = keep_differs(layout_, true); !kept)
-        note(NoteLevel::error, "a sync hides a difference", {{"reason", kept.error().message}});
 }
 
 std::set<std::string> Verifier::take_synced() {
@@ -384,6 +376,22 @@ Status Verifier::take_log(Work& work) {
     return std::move(followed).error().in("the comparison was broken off, run it again");
 }
 
+// After a gap the replicas take this database's pages, so their equality proves nothing.
+void Verifier::keep_doubt_across_gap(const Json& before) const {
+    const std::optional<Position> since = parse_position(text(before, "position"));
+    if (!since || !may_be_damaged_side(layout_, control_)) return;
+    const auto reader = log_.reader();
+    const LogStat log = log_.stat();
+    for (Lsn at = std::max(since->lsn.next(), log.first); at <= log.end.position.lsn;
+         at = at.next()) {
+        const Result<RecordHeader> header = reader->header_of(at);
+        if (!header || header->kind != RecordKind::gap) continue;
+        if (const Status kept = keep_differs(layout_, true); !kept)
+            note(NoteLevel::error, "a gap hides a difference", {{"reason", kept.error().message}});
+        return;
+    }
+}
+
 // For the status. A replica that was not compared keeps the difference that was found before.
 void Verifier::keep_result(const Outcome& outcome) {
     const Result<Json> kept = verified_json(layout_, control_);
@@ -394,6 +402,7 @@ void Verifier::keep_result(const Outcome& outcome) {
         std::ranges::none_of(outcome.copies, differs))
         return;
     const Json before = kept ? *kept : Json();
+    keep_doubt_across_gap(before);
     ComparisonResult result{.unix_ns = unix_now_ns(), .at = outcome.at, .replicas = {}};
     for (const Copy& copy : outcome.copies) {
         const bool compared = copy.why_not.empty();

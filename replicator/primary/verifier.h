@@ -123,7 +123,7 @@ class Verifier {
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked, Work& work);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
-    void keep_untold_doubt() const;
+    void keep_doubt_across_gap(const Json& before) const;
     std::set<std::string> take_synced();
     Status may_go_on(Work& work) const;
     Status take_log(Work& work);

@@ -138,18 +138,18 @@ bool is_untold(const Json& verified, const std::string& endpoint) {
 }
 
 // A removed member's entry counts neither for this node nor against it.
-Doubt doubt_of_primary(const Layout& layout, const Control& control) {
-    if (path_exists(layout.differs())) return Doubt::marked;
+bool may_be_damaged_side(const Layout& layout, const Control& control) {
+    if (path_exists(layout.differs())) return true;
     const Result<Json> verified = verified_json(layout, control);
     bool has_equal = false, has_unequal = false;
     for (const Json& found : verified ? at(*verified, "replicas") : Json()) {
         if (!control.peer_at(text(found, "endpoint"))) continue;
-        if (flag(found, "untold")) return Doubt::untold;
+        if (flag(found, "untold")) return true;
         const bool differs = number(found, "differing_pages") != 0;
         has_unequal |= differs;
         has_equal |= !differs && flag(found, "compared");
     }
-    return has_unequal && !has_equal ? Doubt::told : Doubt::none;
+    return has_unequal && !has_equal;
 }
 
 std::string why_unequal(const Json& status) {

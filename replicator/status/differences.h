@@ -29,10 +29,8 @@ std::optional<ComparisonResult> unkept_result(const Layout& layout, const Contro
 uint64_t differing_pages_of(const Json& verified, const std::string& endpoint);
 // True if that replica differed, and may not know of it.
 bool is_untold(const Json& verified, const std::string& endpoint);
-// Whether a primary may be the damaged side. `told`, `untold`: a replica differs, and none is
-// equal. `marked`: this node has Layout::differs().
-enum class Doubt { none, told, untold, marked };
-Doubt doubt_of_primary(const Layout& layout, const Control& control);
+// True if this primary has Layout::differs(), or if a replica differs and none is equal.
+bool may_be_damaged_side(const Layout& layout, const Control& control);
 // "" if no replica in a primary's status is known to differ.
 std::string why_unequal(const Json& status);
 // Sets `differing_pages` and `uncompared` in a primary's `verified`, for its present replicas.

@@ -88,18 +88,24 @@ def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab
 
 
 @case
-def a_sync_that_nobody_ordered_ends_no_doubt_of_the_primary(lab):
-    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1), lab.stop('a')
+def the_sync_after_a_gap_ends_no_doubt_of_the_primary(lab):
+    damage_primary(lab), lab.tanist('verify', A), lab.stop('a')
     run(A, 'INSERT INTO t VALUES(5)'), start(lab, 'a'), eventually(lambda: 5 in values(B)), lab.must('verify', A)
     assert 'may be damaged' in lab.problems(A) and 'before any resync' in str(lab.tanist('resync', A, 'b'))
     os.remove(A + '-tanist/differs'), eventually(lambda: not lab.problems(A))
 
 
 @case
-def a_copy_of_a_doubted_primary_blames_no_replica(lab):
-    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1)
-    start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c'), lab.tanist('verify', A), insert(lab.waiting(A, 'applied:2'), 1)
+def a_primary_that_has_differed_blames_no_replica(lab):
+    damage_primary(lab), pathlib.Path(A + '-tanist/differs').touch(), lab.tanist('verify', A), insert(lab.waiting(A, 'applied:1'), 1)
     assert 'may be damaged' in lab.problems(A) and not lab.problems(B)
+
+
+@case
+def a_replica_that_begins_anew_casts_no_doubt_on_its_primary(lab):
+    damage_primary(lab), restart_a_day_later(lab), ends_with(lab, differing_pages=1), lab.stop('b'), shutil.rmtree('b')
+    lab.must('members', 'remove', A, 'b'), start(lab, 'b'), lab.add(A, 'b'), become_equal('a', 'b'), lab.must('verify', A)
+    assert not lab.problems(A)
 
 
 @case
@@ -109,7 +115,7 @@ def a_primary_that_may_be_damaged_keeps_the_good_base(lab):
         set_up(lab), lab.stop('a'), start(lab, 'a', *archives), lab.wait_archived(A)
         mapped[409700] ^= 1
     lab.tanist('verify', A), lab.stop('a'), start(lab, 'a', *archives, '--base-every', '100ms', '--keep', '200ms'), insert(db := lab.waiting(A, 'applied:1'), 1)
-    eventually(lambda: 'no base is made' in lab.problems(A)), lab.stop('a'), lab.must('restore', 'archive', 'out.db')
+    eventually(lambda: 'no file expires' in lab.problems(A)), lab.stop('a'), lab.must('restore', 'archive', 'out.db')
     assert digest('out.db') == digest(B) != digest(A)
 
 
