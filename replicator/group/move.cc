@@ -409,11 +409,8 @@ Status Move::create() {
                        "and move it after you have removed " + differing);
     }
     // Our open would join a WAL to a file that the daemon leaves alone, or make a second WAL.
-    for (const auto& [about, sentence] : read_group_problems(from.file.group)) {
-        if (about != from.file.name) continue;
-        const auto late = TANIST_TRY(await_packer(api, from.file.group, about));
-        if (!late.empty()) return refused("nothing was moved: " + late.begin()->second);
-    }
+    const auto late = TANIST_TRY(await_packer(api, from.file.group, from.file.name));
+    if (!late.empty()) return refused("nothing was moved: " + late.begin()->second);
     TANIST_TRY(open_old_file());
     const auto refuse_moved = [&](const PageList&) -> Status {
         if (!TANIST_TRY(view.successor())) return view.check();

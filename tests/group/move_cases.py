@@ -409,7 +409,7 @@ def no_diverged_copy_is_compared_with_the_rest_of_a_moved_database(lab):
 @case
 def a_file_beside_the_wal_of_the_former_one_is_not_moved(lab):
     two_groups(lab), lab.program('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2), create('other', 7), os.rename('other', 'a/x.db')
-    eventually(lambda: lab.databases('a')['problems']), (before := pathlib.Path('a/x.db').read_bytes())
+    before = pathlib.Path('a/x.db').read_bytes()
     assert 'nothing was moved' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
     assert pathlib.Path('a/x.db').read_bytes() == before and not os.path.exists('c/x.db')
 
