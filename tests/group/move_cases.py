@@ -420,3 +420,5 @@ def a_backup_warns_of_an_interrupted_move(lab):
     with waiting_move(lab) as mover:
         mover.kill()
     assert 'a move was interrupted' in lab.must('backup', 'c/x.db', 'copy.db')['warning']
+    create('a/y.db'), lab.streams('a')
+    assert not lab.must('backup', 'a/y.db', 'other.db').get('warning')

@@ -100,15 +100,14 @@ std::string why_copy_is_old(const Layout& node, const std::optional<GroupFile>& 
     if (file && text(status, "role") == "primary" && follows_pack(node, file->name))
         return "the copy may be old, because this file has not caught up since the promotion; "
                "repeat this when it takes writes";
-    if (const std::string move = node.is_group() ? describe_interrupted_move(node) : "";
-        !move.empty())
-        return "the copy may be old, because " + move;
     const bool is_replica = text(status, "role") == "replica";
     for (const auto& [name, sentence] : read_group_problems(node)) {
         if (file && (name == file->name || (is_replica && (name == "." || name == ".problems"))))
             return "the copy may be old: " + sentence;
     }
-    return "";
+    const std::string move = node.is_group() ? describe_interrupted_move(node) : "";
+    if (move.empty() || (file && move.find("/" + file->name) == std::string::npos)) return "";
+    return "the copy may be old, because " + move;
 }
 
 std::string warning_of(const Layout& layout) {
