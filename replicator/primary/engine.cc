@@ -358,14 +358,15 @@ Status Engine::State::run(const SqliteApi& api) {
     const PrimaryIdentity self = primary_identity(node, identity);
     ship = std::make_unique<ShipLoop>(
         api,
-        ShipLoopOptions{
-            layout, options.settings, self, options.host, options.holds_epoch,
-            [this](const auto& news) { hear_of(news); },
-            [this](const auto& endpoint, Lsn at, const auto& differing) {
-                verifier->take(endpoint, at, differing);
-            },
-            [this](const auto& endpoint, PeerState state) { verifier->heard(endpoint, state); },
-            began, !options.stands_in},
+        ShipLoopOptions{layout, options.settings, self, options.host, options.holds_epoch,
+                        [this](const auto& news) { hear_of(news); },
+                        [this](const auto& endpoint, Lsn at, const auto& differing) {
+                            verifier->take(endpoint, at, differing);
+                        },
+                        [this](const auto& endpoint, PeerState state, Lsn received) {
+                            verifier->heard(endpoint, state, received);
+                        },
+                        began, !options.stands_in},
         *log, control, *capture);
     verifier = std::make_unique<Verifier>(
         api, layout, options.settings.verify_every,

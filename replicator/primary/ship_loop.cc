@@ -260,7 +260,8 @@ void ShipLoop::receive_all() {
             if (*set_back) set_back_in_ = options_.self.epoch;
             if (set_back_in_ == options_.self.epoch) {
                 options_.superseded({options_.self.epoch, peer.member.endpoint, true});
-                step(peer, replica_progress_event::LinkFailed{kPrimaryIsBehind});
+                const char* why = *set_back ? kPrimaryIsBehind : "this primary was set back";
+                step(peer, replica_progress_event::LinkFailed{why});
                 continue;
             }
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
@@ -569,7 +570,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Report& action) {
         has_heard_replica_ = true;
     }
     if (action.state == PeerState::streaming) peer.syncs_in_a_row = 0;
-    options_.reported(peer.member.endpoint, action.state);
+    options_.reported(peer.member.endpoint, action.state, peer.progress->view().received);
     note(action.state == PeerState::refused ? NoteLevel::warning : NoteLevel::info, "replica",
          {{"endpoint", peer.member.endpoint},
           {"state", to_string(action.state)},

@@ -43,7 +43,7 @@ struct ShipLoopOptions {
     std::function<void(const std::string& endpoint, Lsn at, const SyncPages&)> compared =
         [](const auto&...) {};
     // Called on the ship thread when the state of a member changes.
-    std::function<void(const std::string& endpoint, PeerState state)> reported =
+    std::function<void(const std::string& endpoint, PeerState, Lsn received)> reported =
         [](const auto&...) {};
     // The epoch and the log's end before the last boot, or else at the engine's start. Nothing:
     // replicas are allowed to be ahead.

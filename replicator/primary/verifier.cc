@@ -102,7 +102,8 @@ Result<std::string> Verifier::carry_out(const Order& order) {
     return report_of(whole, boot_now() - began);
 }
 
-void Verifier::heard(const std::string& endpoint, PeerState state) {
+void Verifier::heard(const std::string& endpoint, PeerState state, Lsn received) {
+    if (state == PeerState::syncing) keep_doubt_across_sync(received);
     const std::lock_guard lock(awaiting_);
     if (endpoint == repaired_) states_.put(state);
     // The ask was lost with its session. A sync may change the pages that are compared already.
@@ -376,18 +377,16 @@ Status Verifier::take_log(Work& work) {
     return std::move(followed).error().in("the comparison was broken off, run it again");
 }
 
-// After a gap the replicas take this database's pages, so their equality proves nothing.
-void Verifier::keep_doubt_across_gap(const Json& before) const {
-    const std::optional<Position> since = parse_position(text(before, "position"));
-    if (!since || !may_be_damaged_side(layout_, control_)) return;
+// A replica that the log cannot lead on takes this database's pages, and its equality then proves
+// nothing. Any other sync is a repair: the replica is empty or damaged, or an operator has decided.
+void Verifier::keep_doubt_across_sync(Lsn received) const {
+    if (received == Lsn(0) || !may_be_damaged_side(layout_, control_)) return;
     const auto reader = log_.reader();
-    const LogStat log = log_.stat();
-    for (Lsn at = std::max(since->lsn.next(), log.first); at <= log.end.position.lsn;
-         at = at.next()) {
+    for (Lsn at = received.next(), end = log_.end().position.lsn; at <= end; at = at.next()) {
         const Result<RecordHeader> header = reader->header_of(at);
-        if (!header || header->kind != RecordKind::gap) continue;
+        if (header && header->kind != RecordKind::gap) continue;
         if (const Status kept = keep_differs(layout_, true); !kept)
-            note(NoteLevel::error, "a gap hides a difference", {{"reason", kept.error().message}});
+            note(NoteLevel::error, "a sync hides a difference", {{"reason", kept.error().message}});
         return;
     }
 }
@@ -402,7 +401,6 @@ void Verifier::keep_result(const Outcome& outcome) {
         std::ranges::none_of(outcome.copies, differs))
         return;
     const Json before = kept ? *kept : Json();
-    keep_doubt_across_gap(before);
     ComparisonResult result{.unix_ns = unix_now_ns(), .at = outcome.at, .replicas = {}};
     for (const Copy& copy : outcome.copies) {
         const bool compared = copy.why_not.empty();

@@ -69,7 +69,7 @@ class Verifier {
     // A replica's answer. Ship thread.
     void take(const std::string& endpoint, Lsn at, const SyncPages& differing);
     // The state of a member has changed. Ship thread.
-    void heard(const std::string& endpoint, PeerState state);
+    void heard(const std::string& endpoint, PeerState state, Lsn received);
 
   private:
     // One replica's database.
@@ -123,7 +123,7 @@ class Verifier {
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked, Work& work);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
-    void keep_doubt_across_gap(const Json& before) const;
+    void keep_doubt_across_sync(Lsn received) const;
     std::set<std::string> take_synced();
     Status may_go_on(Work& work) const;
     Status take_log(Work& work);

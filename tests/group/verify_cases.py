@@ -90,9 +90,17 @@ def a_daily_pass_that_finds_the_only_replica_different_prevents_a_switchover(lab
 @case
 def the_sync_after_a_gap_ends_no_doubt_of_the_primary(lab):
     damage_primary(lab), lab.tanist('verify', A), lab.stop('a')
-    run(A, 'INSERT INTO t VALUES(5)'), start(lab, 'a'), eventually(lambda: 5 in values(B)), lab.must('verify', A)
+    run(A, 'INSERT INTO t VALUES(5)'), start(lab, 'a'), eventually(lambda: 5 in values(B))
     assert 'may be damaged' in lab.problems(A) and 'before any resync' in str(lab.tanist('resync', A, 'b'))
-    os.remove(A + '-tanist/differs'), eventually(lambda: not lab.problems(A))
+    os.remove(A + '-tanist/differs'), lab.must('verify', A), eventually(lambda: not lab.problems(A))
+
+
+@case
+def the_sync_of_a_replica_that_fell_behind_the_log_ends_no_doubt_of_the_primary(lab):
+    damage_primary(lab), lab.tanist('verify', A), lab.stop('b'), lab.stop('a'), open(A + '-tanist/tanist.toml', 'a').write('log_bytes_max = "8MiB"')
+    start(lab, 'a'), (db := lab.connect(A)), (end := lab.must('status', A)['log']['end'])
+    eventually(lambda: db.execute('INSERT INTO ballast VALUES(randomblob(500000))') and lab.must('status', A)['log']['first'] > end + 1)
+    start(lab, 'b'), eventually(lambda: 'may be damaged' in lab.problems(A))
 
 
 @case
