@@ -428,7 +428,8 @@ void Packer::pace_long_steps() {
         const Work& work = one.second;
         return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
-    if (!commits_wait() || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
+    const bool waits = commits_wait() && control_->confirmations != 1;  // 1: degraded to none
+    if (!waits || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
 }
 
 bool Packer::has_streaming_replica() const {

@@ -19,7 +19,16 @@ def a_replica_that_is_slow_and_steady_causes_a_degrade(lab):
     lab.must('pause', a), lab.kill(a), relay(lab, b, bytes_a_second=100_000), lab.start(a), takes_writes(lab, a), lab.streams(a)
     for _ in range(60):
         run(a + '/x.db', 'INSERT INTO ballast VALUES(randomblob(30000))'), time.sleep(0.02)
-    assert not commit(lab, a) and lab.must('status', a)['commits_confirmed']['degradations'] > 0
+    assert not (why := commit(lab, a)), why
+    assert lab.must('status', a)['commits_confirmed']['degradations'] > 0
+
+
+@case
+def a_degraded_commit_does_not_wait_for_the_link_behind_a_long_one(lab):
+    a, b = elect(lab, 'abw', **DEGRADES).replace('w', '')
+    lab.must('pause', a), lab.kill(a), relay(lab, b, bytes_a_second=100_000), lab.start(a), takes_writes(lab, a), lab.streams(a)
+    lab.waiting(a + '/x.db', 'async').execute('INSERT INTO ballast VALUES(randomblob(5000000))'), eventually(lambda: k(lab, a) == 0)
+    assert not commit(lab, a)
 
 
 @case
