@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "failover/core/node.h"
@@ -58,6 +59,12 @@ class EpochGuard {
         std::lock_guard lock(mutex_);
         return node_ != nullptr && node_->voter().token() ? node_->voter().token()->leader()
                                                           : NodeKey{};
+    }
+    // The length of a primary's lease; nothing with manual failover.
+    std::optional<Nanos> lease() const {
+        std::lock_guard lock(mutex_);
+        if (!votes() || node_ == nullptr) return std::nullopt;
+        return node_->config().timing.lease;
     }
     // Called by the replica. Calls `send` if an acknowledgement for `epoch` may leave now.
     template <class Send>

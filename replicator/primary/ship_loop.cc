@@ -274,6 +274,8 @@ void ShipLoop::receive_all() {
             peer.takes_lag = (welcome->capabilities & kTakesLag) != 0;
             peer.takes_open = (welcome->capabilities & kTakesOpen) != 0;
             peer.takes_verdict = (welcome->capabilities & kTakesVerdict) != 0;
+            peer.takes_pings = (welcome->capabilities & kTakesPings) != 0;
+            peer.main_window = peer.new_window();
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);
             member_list_sender_->end_rotation(member.server);
@@ -282,6 +284,7 @@ void ShipLoop::receive_all() {
             ack != nullptr && ack->echo_ns != 0 &&
             std::exchange(peer.echo_ns, ack->echo_ns) != ack->echo_ns)
             peer.round_trip = std::max(Nanos(boot_now().ns - ack->echo_ns), Nanos(0));
+        if (const auto* pong = std::get_if<Pong>(&*body)) take_pong(peer, incoming->from, *pong);
         if (const auto* have = std::get_if<DivergedHave>(&*body)) {
             diverged_heard_[peer.member.name] = have->sets;
             continue;
@@ -497,7 +500,6 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Report& action) {
         control_.set_ack(peer.slot, {});
         has_heard_replica_ = true;
     }
-    if (action.state == PeerState::streaming) peer.syncs_in_a_row = 0;
     options_.reported(peer.member.endpoint, action.state, peer.progress->view().received);
     note(action.state == PeerState::refused ? NoteLevel::warning : NoteLevel::info, "replica",
          {{"endpoint", peer.member.endpoint},

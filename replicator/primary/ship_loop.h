@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -23,6 +24,7 @@
 #include "replicator/primary/ship/rearm.h"
 #include "replicator/primary/ship/record_sender.h"
 #include "replicator/primary/ship/replica_progress.h"
+#include "replicator/primary/ship/send_window.h"
 #include "replicator/primary/witness_links.h"
 #include "replicator/wire/link.h"
 
@@ -87,22 +89,29 @@ class ShipLoop {
         bool takes_lag = false;
         bool takes_open = false;
         bool takes_verdict = false;
+        bool takes_pings = false;
         bool is_held = false;
         bool doubts_primary = false;  // its last refusal was for this node's key or epoch
         LinkId main = 0;
         LinkId sync = 0;
         SyncJob job = 0;
-        int syncs_in_a_row = 0;            // begun since it last streamed
-        std::optional<uint64_t> settling;  // the capture barrier a sync waits for at its end
+        SendWindow main_window, sync_window;
+        std::deque<SyncWorkerAnswer> pages;  // wait for the window; the replica's asks bound them
+        std::optional<uint64_t> settling;    // the capture barrier a sync waits for at its end
         uint64_t session = 0;
         NodeKey answered_as;                 // in its last WELCOME
         NodeKey server;                      // the key that the present connection expects
         int64_t echo_ns = 0;                 // of the last heartbeat that it has answered...
         std::optional<Nanos> round_trip;     // ...in this session
-        Nanos shortest_trip = Nanos::max();  // since it streams
+        Nanos shortest_trip = Nanos::max();  // ...and the shortest one
         AckDelay durable, applied;
         Instant answered_at{0};
         Instant keeps_place_until{0};  // see why_double()
+
+        SendWindow& window_of(LinkId link) { return link == main ? main_window : sync_window; }
+        SendWindow new_window() const {
+            return takes_pings ? SendWindow::smallest() : SendWindow();
+        }
     };
 
     void run();
@@ -148,6 +157,9 @@ class ShipLoop {
     void act(Peer& peer, replica_progress_action::CheckLog& action);
     void check_log(Lsn from, Lsn last);
     void fail_link(Peer& peer);
+    bool send_in_window(Peer& peer, LinkId to, ByteView envelope, Bytes body);
+    bool ping(Peer& peer, LinkId to);
+    void take_pong(Peer& peer, LinkId from, const Pong& pong);
     void send_sync_pages();
     void end_settled();
     uint32_t lag_to_tell(const Peer& peer) const;

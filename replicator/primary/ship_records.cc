@@ -89,11 +89,31 @@ bool ShipLoop::receipts_are_wanted() const { return is_wanted(control_->receipt_
 
 bool ShipLoop::commits_wait() const { return is_wanted(control_->gather.shipped_ns); }
 
+// False: see Link::send().
+bool ShipLoop::send_in_window(Peer& peer, LinkId to, ByteView envelope, Bytes body) {
+    peer.window_of(to).sent(body.size());
+    return link_->send(to, envelope, std::move(body)) && ping(peer, to);
+}
+
+bool ShipLoop::ping(Peer& peer, LinkId to) {
+    const std::optional<Ping> due = peer.window_of(to).ping(boot_now());
+    return !due || send_message(*link_, to, peer.session, options_.self.epoch, *due);
+}
+
+void ShipLoop::take_pong(Peer& peer, LinkId from, const Pong& pong) {
+    const auto lease = options_.host ? options_.host->epoch_guard().lease() : std::nullopt;
+    const Nanos shortest = std::min(peer.shortest_trip, peer.round_trip.value_or(Nanos(0)));
+    peer.window_of(from).pong(pong, round_trip_allowed(lease, shortest), boot_now());
+    // If this fails, the next heartbeat or the replica ends the session.
+    ping(peer, from);
+}
+
 void ShipLoop::act(Peer& peer, replica_progress_action::SendRecords& action) {
     if (receipts_are_wanted() || is_wanted(control_->applied_wanted_ns))
         action.envelope.flags |= kDataReceiptWanted;
+    action.room_bytes = peer.main_window.room();
     const auto send = [&](ByteView envelope, Bytes body) {
-        return link_->send(peer.main, envelope, std::move(body));
+        return send_in_window(peer, peer.main, envelope, std::move(body));
     };
     auto sent =
         send_records(*peer.reader, action, send, peer.takes_deltas ? &peer.deltas : nullptr);

@@ -31,7 +31,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {
     peer.sync = *link;
     by_link_[peer.sync] = &peer;
     peer.job = ++jobs_;
-    ++peer.syncs_in_a_row;
+    peer.sync_window = peer.new_window();
     SyncWorkerAsk begin;
     begin.job = peer.job;
     begin.base = *base;
@@ -43,8 +43,8 @@ void ShipLoop::act(Peer& peer, replica_progress_action::AnswerSyncAsk& action) {
     ask.job = peer.job;
     ask.envelope = action.envelope;
     ask.ask = std::move(action.ask);
-    // Large chunks are faster, but a slow link may have ended the last sync with them.
-    if (peer.syncs_in_a_row > 1) ask.chunk_bytes = limits::kSentChunkBytes;
+    // Large chunks are faster, but one of them holds up a slow link for seconds.
+    if (peer.sync_window.bytes() < 2 * ask.chunk_bytes) ask.chunk_bytes = limits::kSentChunkBytes;
     if (!syncs_->ask(std::move(ask)))
         step(peer, replica_progress_event::LinkFailed{"it asks for too many pages at once"});
 }
@@ -58,8 +58,17 @@ void ShipLoop::send_sync_pages() {
             step(**at, replica_progress_event::SyncSourceReady{*answer.begin});
         else if (answer.envelope.empty())
             step(**at, replica_progress_event::SyncSourceFailed{answer.failure});
-        else if (!link_->send((*at)->sync, answer.envelope, std::move(answer.body)))
-            step(**at, replica_progress_event::LinkFailed{"the sync connection takes nothing"});
+        else
+            (*at)->pages.push_back(std::move(answer));
+    }
+    for (auto& peer : peers_) {
+        while (!peer->pages.empty() && peer->sync_window.room() != 0) {
+            SyncWorkerAnswer next = std::move(peer->pages.front());
+            peer->pages.pop_front();
+            if (!send_in_window(*peer, peer->sync, next.envelope, std::move(next.body)))
+                step(*peer,
+                     replica_progress_event::LinkFailed{"the sync connection takes nothing"});
+        }
     }
 }
 
@@ -83,6 +92,7 @@ void ShipLoop::end_settled() {
 void ShipLoop::act(Peer& peer, replica_progress_action::StopSync&) {
     if (peer.job != 0) syncs_->cancel(peer.job);
     peer.job = 0;
+    peer.pages.clear();
     if (peer.sync != 0) {
         by_link_.erase(peer.sync);
         link_->close(peer.sync);

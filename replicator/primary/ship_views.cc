@@ -96,8 +96,9 @@ void ShipLoop::publish_views() {
         Peer& peer = *peers_[i];
         if (view.state < PeerState::syncing) peer.round_trip.reset();
         const std::optional<Nanos> none, trip = streams ? peer.round_trip : none;
-        peer.shortest_trip = trip ? std::min(*trip, peer.shortest_trip) : Nanos::max();
-        nearest = std::min(nearest, peer.shortest_trip);
+        peer.shortest_trip =
+            peer.round_trip ? std::min(*peer.round_trip, peer.shortest_trip) : Nanos::max();
+        if (trip) nearest = std::min(nearest, peer.shortest_trip);
         if (trip) farthest = std::max(farthest, peer.shortest_trip);
         const std::optional<Nanos> acks_in = may_confirm(peer) ? trip : none;
         following.durable += peer.durable.step(acks_in, view.durable, history_, now) < timeout;

@@ -12,6 +12,7 @@ Subject subject_of(MessageType type) {
         case MessageType::hello:
         case MessageType::data:
         case MessageType::heartbeat:
+        case MessageType::ping:
         case MessageType::sync_begin:
         case MessageType::sync_ask:
         case MessageType::sync_pages:

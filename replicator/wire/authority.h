@@ -5,7 +5,7 @@
 //   message                                  local endpoint        member            stranger
 //   hello, data, heartbeat, refuse,          no signed member      right to lead     never
 //   sync_begin, sync_ask, sync_pages,          list on this node
-//   sync_end
+//   sync_end, ping
 //   history, roster, members, voters         the same as hello
 //   vote                                     the same as hello     not an operator   never
 //   join                                     never                 right to admit    while inviting

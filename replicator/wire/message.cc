@@ -164,6 +164,8 @@ void transfer(auto& io, Is<HistoryAsk> auto& m) { io.fields(m.lsn); }
 void transfer(auto& io, Is<RecordsAsk> auto& m) { io.fields(m.after); }
 void transfer(auto& io, Is<DivergedHave> auto& m) { io.fields(m.sets); }
 void transfer(auto& io, Is<Verdict> auto& m) { io.fields(m.differing_pages); }
+void transfer(auto& io, Is<Ping> auto& m) { io.fields(m.bytes); }
+void transfer(auto& io, Is<Pong> auto& m) { io.fields(m.bytes); }
 void transfer(auto& io, Is<Records> auto& m) { transfer_rest(io, m.bytes); }
 
 void transfer(ByteWriter& out, const SyncAsk& m) {
@@ -428,7 +430,7 @@ const char* to_string(MessageType type) {
         "status_ask", "status",    "join",           "joined",      "members",    "members_have",
         "new_key",    "command",   "command_result", "history_ask", "history",    "roster",
         "vote",       "voters",    "voters_have",    "records_ask", "records",    "diverged_have",
-        "verdict",    "removal"};
+        "verdict",    "removal",   "ping",           "pong"};
     return name_in(kNames, type);
 }
 

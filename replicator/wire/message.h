@@ -62,8 +62,10 @@ enum class MessageType : uint16_t {
     diverged_have = 29,   // replica -> primary: how many sets of diverged commits it keeps
     verdict = 30,         // primary -> replica: the result of a comparison
     removal = 31,         // primary -> former member: a member list without it
+    ping = 32,            // primary -> replica, on either socket: follows records or pages
+    pong = 33,            // the answer, on the same socket
 };
-constexpr MessageType kMessageTypeLast = MessageType::removal;
+constexpr MessageType kMessageTypeLast = MessageType::pong;
 
 enum class RefuseCode : uint16_t {
     version = 1,  // no common protocol version
@@ -131,6 +133,7 @@ constexpr uint32_t kTakesVerdict = 64;      // it knows MessageType::verdict
 constexpr uint32_t kTakesLag = 128;         // it reads Heartbeat::lag_ms
 constexpr uint32_t kTakesOpen = 256;        // it knows kHeartbeatOpen
 constexpr uint32_t kTakesMoves = 512;       // it knows kDataMoves
+constexpr uint32_t kTakesPings = 1024;      // it answers MessageType::ping
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -341,11 +344,20 @@ struct Removal {
     Bytes list;
 };
 
+// `bytes`: the bodies of records or pages that were sent on this connection so far. The replica
+// returns the number at once, whatever its disk does.
+struct Ping {
+    uint64_t bytes = 0;
+};
+struct Pong {
+    uint64_t bytes = 0;
+};
+
 using Body =
     std::variant<Hello, Welcome, Refuse, Data, Heartbeat, Ack, NeedSync, SyncBegin, SyncAsk,
                  SyncPages, SyncEnd, StatusAsk, StatusText, Join, Joined, MembersList, MembersHave,
                  NewKey, Command, CommandResult, HistoryAsk, History, Roster, Vote, Voters,
-                 VotersHave, RecordsAsk, Records, DivergedHave, Verdict, Removal>;
+                 VotersHave, RecordsAsk, Records, DivergedHave, Verdict, Removal, Ping, Pong>;
 
 struct Message {
     Envelope envelope;  // encode() fills type, flags, body_bytes and body_hash

@@ -76,9 +76,9 @@ def a_primary_at_a_new_address_is_not_taken_for_dead_on_a_slow_network(lab):
         assert sees_primary()
 
 
-def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18):
+def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18, burst=0):
     """The node is reached through a relay from now on. `delay` is that of one way. A connection breaks after so many bytes.
-    Returns a list that gets the length of each read."""
+    The first `burst` bytes pass at once. Returns a list that gets the length of each read."""
     carried = []
 
     async def carry(reader, writer):
@@ -86,7 +86,7 @@ def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18):
         while (data := await reader.read(4096)) and (left := left - len(data)) > 0:
             asyncio.get_running_loop().call_later(delay, writer.write, data)
             carried.append(len(data))
-            await asyncio.sleep(len(data) / bytes_a_second)
+            await asyncio.sleep(0 if burst and sum(carried) < burst else len(data) / bytes_a_second)
         asyncio.get_running_loop().call_later(delay, writer.close)
 
     async def connect(reader, writer):
@@ -124,7 +124,7 @@ def slow_pair(lab, **link):
 
 @case
 def a_primary_whose_records_fill_the_link_is_not_taken_for_dead(lab):
-    slow_pair(lab, bytes_a_second=32000)(3e6), take_no_new_connections('a')
+    slow_pair(lab, bytes_a_second=32000, burst=1e6)(3e6), take_no_new_connections('a')
     eventually(lambda: lab.must('status', 'b/x.db')['primary_heard_seconds_ago'] > 4)
     assert 'the primary lives' in str(lab.tanist('promote', 'b/x.db', '--dry-run'))
 
@@ -205,27 +205,31 @@ def own_network():
         try:
             fcntl.ioctl(device := os.open('/dev/net/tun', os.O_RDWR), TUNSETIFF, b'far'.ljust(16, b'\0') + PLAIN_TUN + bytes(22))
             subprocess.run('ip link set lo up && ip addr add 10.0.0.1/16 dev far && ip link set far up', shell=True, check=True)
+            pathlib.Path('/proc/sys/net/ipv4/tcp_congestion_control').write_text('reno')  # fills a queue, as CUBIC does
             yield device
         finally:
             LIBC.setns(usual.fileno(), CLONE_NEWNET)
 
 
 @contextlib.contextmanager
-def distant_cluster(lab, nodes, round_trip, *options):
-    """A keyed cluster with the profile wan. After its set-up each packet is delayed. A relay cannot delay TCP's handshake."""
-    packets, delay = queue.Queue(), 0
+def distant_cluster(lab, nodes, round_trip, *options, profile='wan', bytes_a_second=1e9):
+    """A keyed cluster. After its set-up each packet is delayed. A relay cannot delay TCP's handshake.
+    All packets share one queue without a bound. Yields a list that gets the seconds of each wait in it."""
+    packets, delay, waits = queue.Queue(), 0, []
 
     def take():
+        free_at = 0
         while packet := os.read(device, 2000):
             if packet[0] >> 4 == 4:  # it returns with source and destination exchanged
-                packets.put((time.monotonic() + delay, packet[:12] + packet[16:20] + packet[12:16] + packet[20:]))
+                free_at = max(free_at, now := time.monotonic()) + len(packet) / bytes_a_second
+                waits.append(free_at - now), packets.put((free_at + delay, packet[:12] + packet[16:20] + packet[12:16] + packet[20:]))
 
     def deliver():
         for due, packet in iter(packets.get, None):
             time.sleep(max(0, due - time.monotonic())), os.write(device, packet)
 
     def start(node):
-        with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=lab.endpoint(node).replace('.1:', '.2:'), TANIST_FAILOVER_PROFILE='wan'):
+        with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=lab.endpoint(node).replace('.1:', '.2:'), TANIST_FAILOVER_PROFILE=profile):
             Groups.start(lab, node)
     with own_network() as device:
         in_background(take), in_background(deliver), use_invitations(lab)
@@ -234,7 +238,7 @@ def distant_cluster(lab, nodes, round_trip, *options):
         if options:
             lab.leader(), lab.streams('a', len(nodes.replace('w', '')) - 1)
         delay = round_trip / 2
-        yield
+        yield waits
 
 
 @case
@@ -275,6 +279,25 @@ def a_distant_member_tells_its_status_and_hears_of_its_removal(lab):
 def a_stop_hands_over_to_a_distant_replica(lab):
     with distant_cluster(lab, 'ab', 0.48):
         lab.stop('a'), eventually(lambda: lab.must('status', 'b')['role'] == 'primary')
+
+
+def narrow_voters(lab, nodes):
+    return distant_cluster(lab, nodes, 0.02, *AUTOMATIC, profile='default', bytes_a_second=500e3)
+
+
+@case
+def a_long_commit_leaves_room_for_the_lease_on_a_narrow_network(lab):
+    with narrow_voters(lab, 'abc') as waits:
+        takes_writes(lab, 'a'), run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2e6))'), become_equal('a', 'b', 'c')
+        assert max(waits) < 1, max(waits)
+
+
+@case
+def a_first_sync_leaves_room_for_the_lease_on_a_narrow_network(lab):
+    with narrow_voters(lab, 'abw') as waits:
+        takes_writes(lab, 'a'), run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2e6))'), become_equal('a', 'b')
+        waits.clear(), lab.start('c'), lab.add('a', 'c'), become_equal('a', 'c')
+        assert max(waits) < 1, max(waits)
 
 
 def rotate(lab, node):

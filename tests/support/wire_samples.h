@@ -85,7 +85,9 @@ inline std::vector<Message> wire_samples() {
         Records{counted(70)},
         DivergedHave{2},
         Verdict{3},
-        Removal{counted(80)}};
+        Removal{counted(80)},
+        Ping{65544},
+        Pong{65544}};
     std::vector<Message> messages;
     for (Body& body : bodies) {
         Message message{envelope, std::move(body)};

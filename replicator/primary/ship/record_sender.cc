@@ -108,7 +108,9 @@ Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& 
 Result<Sent> send_records(LogReader& log, const SendRecords& action,
                           const std::function<bool(ByteView, Bytes)>& send, SessionDeltas* deltas) {
     Sent sent{0, action.lsn, action.offset};
-    while (sent.next <= action.last && sent.body_bytes + kDataPrefixBytes < action.budget_bytes) {
+    uint64_t wire_bytes = 0;
+    while (sent.next <= action.last && sent.body_bytes + kDataPrefixBytes < action.budget_bytes &&
+           wire_bytes < action.room_bytes) {
         const uint64_t budget = action.budget_bytes - sent.body_bytes - kDataPrefixBytes;
         Envelope envelope = action.envelope;
         envelope.lsn = sent.next;
@@ -130,6 +132,7 @@ Result<Sent> send_records(LogReader& log, const SendRecords& action,
         if (!taken.ok() && taken.error().code != Errc::not_found) return std::move(taken).error();
         if (!taken.ok() || *taken == 0) break;
         Bytes sealed = encode_data(envelope, action.committed, sent.next_offset == 0, body);
+        wire_bytes += body.size();
         if (!send(sealed, std::move(body))) {
             return Error{Errc::unreachable, "the connection takes nothing"};
         }

@@ -450,6 +450,8 @@ void ReplicaProgress::State::message(const Envelope& envelope, const Body& body,
         if (phase == Phase::connecting) welcome(*greeting);
     } else if (auto* ack = std::get_if<Ack>(&body)) {
         acknowledged(*ack, envelope.offset);
+    } else if (std::holds_alternative<Pong>(body)) {
+        log_grew = true;  // the adapter's window has room again
     } else if (auto* need = std::get_if<NeedSync>(&body)) {
         if (up()) start_sync(need->reason);
     } else if (auto* ask = std::get_if<SyncAsk>(&body)) {
@@ -488,7 +490,7 @@ void ReplicaProgress::State::on(const input::Sent& event) {
     bool moved = event.next != next || event.next_offset != next_offset;
     next = event.next;
     next_offset = event.next_offset;
-    // If nothing was sent, wait for the log or for credit.
+    // If nothing was sent, wait for the log, for credit, or for a pong.
     if (moved) log_grew = true;
 }
 

@@ -104,9 +104,10 @@ struct SendRecords {
     Lsn lsn;
     uint64_t offset;
     uint64_t budget_bytes;
-    Lsn last;           // log.end of this step: no record beyond it
-    Lsn committed;      // goes into every chunk
-    Envelope envelope;  // session, epoch; lsn and offset are set per chunk
+    Lsn last;                          // log.end of this step: no record beyond it
+    Lsn committed;                     // goes into every chunk
+    Envelope envelope;                 // session, epoch; lsn and offset are set per chunk
+    uint64_t room_bytes = UINT64_MAX;  // the adapter sets it: see SendWindow::room()
 };
 // Open the sync socket and a page source. Answered by SyncSourceFailed, or by SyncSourceReady with
 // base = the last settled record at that moment, and the database's size at a later one.

@@ -191,7 +191,7 @@ void Receiver::State::welcome() {
     welcome.name = self.name;
     welcome.state = state;
     welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesMoves |
-                           kTakesNeeded | kTakesVerdict | kTakesLag | kTakesOpen |
+                           kTakesNeeded | kTakesVerdict | kTakesLag | kTakesOpen | kTakesPings |
                            (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
@@ -442,6 +442,8 @@ void Receiver::State::on(const ev::Received& event) {
         data(envelope, *chunk);
     } else if (beat != nullptr) {
         heartbeat(*beat);
+    } else if (auto* ping = std::get_if<Ping>(&event.body)) {
+        send(event.from, session->id, epoch, Pong{ping->bytes});
     } else if (compared != nullptr) {
         if (state != ReplicaState::following || comparisons >= limits::kSyncAsksInFlight) return;
         ++comparisons;

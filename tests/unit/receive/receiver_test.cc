@@ -169,14 +169,14 @@ TEST_CASE_FIXTURE(ReceiverFixture,
     open_session();
     CHECK(sent<Welcome>()->capabilities ==
           (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesMoves | kTakesNeeded |
-           kTakesVerdict | kTakesLag | kTakesOpen));
+           kTakesVerdict | kTakesLag | kTakesOpen | kTakesPings));
     actions = receiver.step(receiver_event::Late{true}, now);
     CHECK(sent<Refuse>()->code == RefuseCode::unknown_session);  // the next session tells it
     hello(5, group, 78);
     actions = receiver.step(receiver_event::AppendAbandoned{LogPoint{}}, Instant{2});
     CHECK(sent<Welcome>()->capabilities ==
           (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesMoves | kTakesNeeded |
-           kTakesVerdict | kTakesLag | kTakesOpen | kAppliesLate));
+           kTakesVerdict | kTakesLag | kTakesOpen | kTakesPings | kAppliesLate));
 }
 
 // FENCED: the answer carries the higher epoch, by which the sender learns that it is over.

@@ -26,7 +26,8 @@ constexpr MessageType kStream[] = {
     MessageType::hello,       MessageType::data,     MessageType::heartbeat,
     MessageType::sync_begin,  MessageType::sync_ask, MessageType::sync_pages,
     MessageType::sync_end,    MessageType::refuse,   MessageType::voters,
-    MessageType::records_ask, MessageType::verdict,  MessageType::removal};
+    MessageType::records_ask, MessageType::verdict,  MessageType::removal,
+    MessageType::ping};
 
 }  // namespace
 
