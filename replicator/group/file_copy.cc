@@ -99,14 +99,6 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
     return outdates;
 }
 
-// Without this, each try would fill the disk, on which the other databases commit.
-Status check_room(const std::string& work, uint64_t bytes, const std::string& folder) {
-    const Result<uint64_t> room = free_bytes(folder);
-    if (!room || *room >= bytes) return ok_status();
-    return Error{Errc::no_space,
-                 work + " needs " + size_text(bytes) + "; make room on the disk of " + folder};
-}
-
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
     const size_t page_bytes = packed.page_bytes;
     Bytes images;

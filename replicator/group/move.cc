@@ -89,7 +89,7 @@ uint64_t records_stored(const AckPoints& acks, Lsn end) {
 }
 
 // A full disk would stop all databases of the group. The file, the pack and the log take room.
-Status check_room(const GroupFile& file, const FileView& view) {
+Status check_room_for_move(const GroupFile& file, const FileView& view) {
     constexpr uint64_t kSpareBytes = 64u << 20;  // for the pack's WAL and two segments
     // A page of the pack holds only one page of 2 KiB.
     const uint64_t packed = view.bytes() + view.bytes() / (view.page_bytes() <= 2048 ? 1 : 7);
@@ -419,7 +419,7 @@ Status Move::create() {
     TANIST_TRY(copy_newest(refuse_moved));
     copied = {};
     TANIST_TRY(refuse_taken());
-    TANIST_TRY(check_room(to.file, view));
+    TANIST_TRY(check_room_for_move(to.file, view));
     const std::string unfinished = unfinished_path(to.path);
     Status done = fill_and_lock(unfinished);
     if (done) done = refuse_taken();

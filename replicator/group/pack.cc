@@ -366,6 +366,11 @@ Result<int64_t> Pack::count_changes(const std::string& name) {
     return integer("SELECT count(*) FROM changes WHERE ? IN (name, old_name)", {view_of(name)});
 }
 
+Result<uint64_t> Pack::unused_bytes() {
+    const int64_t pages = TANIST_TRY(integer("PRAGMA freelist_count"));
+    return static_cast<uint64_t>(pages * TANIST_TRY(integer("PRAGMA page_size")));
+}
+
 Result<int64_t> Pack::last_change() { return integer("SELECT max(number) FROM changes"); }
 
 Result<std::vector<Pack::Change>> Pack::changes_after(int64_t number) {

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "replicator/group/file_copy.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 #include "replicator/sync/cached_schema.h"
 
@@ -13,6 +14,7 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
+constexpr uint64_t kGrowthSpareMax = 64u << 20;  // for the log and the pack's WAL
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -126,6 +128,18 @@ Status PackJob::check_content(Pack& pack, FileView& view, const KnownFile& known
 
 bool PackJob::is_long() const {
     return (suspects_.size() - compared_) * file_.page_bytes > kStepBytes;
+}
+
+Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string& folder) const {
+    const auto bytes_after = [&](uint32_t pgno) {
+        return uint64_t{view.pages() - std::min(pgno, view.pages())} * file_.page_bytes;
+    };
+    const uint32_t last_compared = compared_ == 0 ? 0 : suspects_[compared_ - 1];
+    const uint64_t left = bytes_after(std::max(file_.pages, last_compared));
+    if (left <= kStepBytes) return ok_status();
+    const uint64_t reused = std::min(left, TANIST_TRY(pack.unused_bytes()));
+    const uint64_t spare = std::min(bytes_after(file_.pages), kGrowthSpareMax);
+    return check_room("replicating " + name_, left - reused + spare, folder);
 }
 
 Status PackJob::compare(Pack& pack, FileView& view) {

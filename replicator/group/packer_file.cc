@@ -47,11 +47,7 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
     // The other databases commit on this disk meanwhile, and the pack's WAL cannot restart.
     const uint64_t bytes = uint64_t{packed->pages} * packed->page_bytes;
     const uint64_t needed = bytes + std::min(bytes, kSpareBytesMax);
-    if (const Result<uint64_t> room = free_bytes(layout.directory); room && *room < needed) {
-        return Error{Errc::no_space, name + " has lost commits; saving them needs " +
-                                         size_text(needed) + ", and " + size_text(*room) +
-                                         " are free; make room on the disk of " + layout.directory};
-    }
+    TANIST_TRY(check_room(name + " has lost commits; saving them", needed, layout.directory));
     TANIST_TRY(extract(*pack, *packed, {.path = path, .synced = true}));
     return tag;
 }
@@ -165,6 +161,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         work.due = boot_now() + kSavePoll;
         return ok_status();
     }
+    TANIST_TRY(work.job->check_growth(*pack_, work.view, layout_.root()));
     const bool done = TANIST_TRY(work.job->step(*pack_, work.view));
     if (!done) remember_loss(work, *work.job);  // a finished job has the tag of the new state
     // A node that is about to give up its role makes no needless commit.

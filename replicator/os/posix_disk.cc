@@ -99,6 +99,13 @@ std::string file_size_advice() {
            " has a ulimit -f, so restart it without one";
 }
 
+Status check_room(const std::string& work, uint64_t bytes, const std::string& folder) {
+    const Result<uint64_t> room = free_bytes(folder);
+    if (!room || *room >= bytes) return ok_status();
+    return Error{Errc::no_space,
+                 work + " needs " + size_text(bytes) + "; make room on the disk of " + folder};
+}
+
 std::string size_text(uint64_t bytes) {
     constexpr uint64_t kTenth = 100'000;  // of a megabyte
     const uint64_t tenths = bytes / kTenth;

@@ -60,6 +60,14 @@ def a_waiting_commit_of_several_steps_passes_many_large_files(lab):
     assert logged(lab, 'a') < 30
 
 
+@case
+def a_file_that_does_not_fit_twice_leaves_the_disk_to_the_others(lab):
+    lab.small_disk('a'), create('a/s.db'), lab.cluster(), create('a/large', 7, megabytes=45), os.rename('a/large', 'a/x.db')
+    eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db')), insert(lab.waiting('a/s.db'), 1)
+    assert shutil.disk_usage('a').free > 20e6
+    subprocess.run(['mount', '-o', 'remount,size=300m', 'a'], check=True), shows('b/x.db', 7)
+
+
 def pauses_in_sync_of(lab, name):
     """New daemons hang in each sync of that file while the link `hang` exists."""
     os.symlink(name, 'hang')
@@ -85,7 +93,7 @@ def commits_go_on_while_a_large_damaged_database_is_saved(lab):
 def a_damaged_database_that_cannot_be_saved_does_not_fill_the_disk(lab):
     lab.small_disk('a'), create('a/x.db'), create('a/y.db', 1, megabytes=16), lab.cluster('ab', '--log-bytes-max', '4MiB')
     insert(db := lab.waiting('a/y.db'), 3), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
-    os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: 'MB are free' in problem_of(lab, 'z.db'))
+    os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: 'saving them needs' in problem_of(lab, 'z.db'))
     insert(lab.waiting('a/x.db'), 2), run('a/z.db', 'INSERT INTO t VALUES(4)')  # its close hides the loss
     os.remove('a/filler'), shows('b/z.db', 1, 4)
     assert lab.saved('a') == [[1, 3]]
