@@ -6,6 +6,7 @@
 #include "replicator/group/file_copy.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/random.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sync/cached_schema.h"
 
 namespace tanist {
@@ -151,6 +152,11 @@ Status PackJob::compare(Pack& pack, FileView& view) {
     Status read = ok_status();
     for (; compared_ < end && (read = view.read(suspects_[compared_], image)); ++compared_) {
         const uint32_t pgno = suspects_[compared_];
+        // The view takes the size of an open file from the wal-index, which is not encrypted.
+        if (pgno == 1 && !std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), image.begin())) {
+            TANIST_TRY(view.check());
+            return invalid(not_a_database(view.path()));
+        }
         base.clear();
         if (pgno <= file_.pages) {
             TANIST_TRY(pack.read(file_, pgno, packed, &base));

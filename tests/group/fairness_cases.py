@@ -68,6 +68,15 @@ def a_file_that_does_not_fit_twice_leaves_the_disk_to_the_others(lab):
     subprocess.run(['mount', '-o', 'remount,size=300m', 'a'], check=True), shows('b/x.db', 7)
 
 
+@case
+def an_open_encrypted_file_spoils_no_backup_of_the_others(lab):
+    create('a/s.db', 1), create('a/x.db'), lab.program('a/x.db', 'INSERT INTO t VALUES(1)')
+    with open('a/x.db', 'r+b') as file:
+        file.write(os.urandom(16))  # SQLCipher has its salt there
+    lab.cluster(), eventually(lambda: 'encrypted' in problem_of(lab, 'x.db')), lab.must('backup', 'b', 'copy')
+    assert values('copy/s.db') == [1]
+
+
 def pauses_in_sync_of(lab, name):
     """New daemons hang in each sync of that file while the link `hang` exists."""
     os.symlink(name, 'hang')
