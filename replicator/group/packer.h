@@ -91,7 +91,7 @@ class Packer {
         PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
         Instant due;
         bool changed = false;         // since the last look
-        bool has_commits = false;     // only chooses the queue
+        bool has_commits = false;     // only chooses the queue, and the limit of jobs
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
         Instant changed_at;

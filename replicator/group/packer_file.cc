@@ -26,7 +26,7 @@ constexpr Nanos kSavePoll = 10ms;
 constexpr Nanos kReadPatience = 10ms;  // of one step
 constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr int kBrokenReadsMax = 3;
-constexpr size_t kLongJobsMax = 32;     // and as many again for files whose commits wait
+constexpr size_t kLongJobsMax = 32, kLongJobsForCommits = 48, kLongJobsForAwaited = 64;
 constexpr size_t kOverdueReadsMax = 8;  // each has a thread; then the packer waits for the disk
 constexpr size_t kInBackgroundMax = 2;  // checkpoints, recoveries and saves
 
@@ -372,7 +372,8 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
     if (job->is_long() && view.check())
         work.suspects = {job->file().tag, view.place(), job->suspects()};
-    if (job->is_long() && ++jobs_ > (work.asked.empty() ? 1 : 2) * kLongJobsMax) {
+    const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
+    if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
         view.close();
         work.due = boot_now() + kRecoverAfter;
         return ok_status();

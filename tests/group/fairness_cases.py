@@ -61,6 +61,14 @@ def a_waiting_commit_of_several_steps_passes_many_large_files(lab):
 
 
 @case
+def an_asynchronous_commit_of_several_steps_passes_many_large_files(lab):
+    narrow_group(lab, rate=8e6), os.mkdir('new'), [create(f'new/{number}.db', megabytes=8) for number in range(40)]
+    [os.rename(f'new/{number}.db', f'a/{number}.db') for number in range(40)], eventually(lambda: logged(lab, 'a') > 2)
+    run('a/s.db', 'BEGIN; INSERT INTO ballast VALUES(randomblob(1200000)); INSERT INTO t VALUES(1); COMMIT'), shows('b/s.db', 1)
+    assert glob.glob('b/*.db') == ['b/s.db']
+
+
+@case
 def a_file_that_does_not_fit_twice_leaves_the_disk_to_the_others(lab):
     lab.small_disk('a'), create('a/s.db'), lab.cluster(), create('a/large', 7, megabytes=45), os.rename('a/large', 'a/x.db')
     eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db')), insert(lab.waiting('a/s.db'), 1)
