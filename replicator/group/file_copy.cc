@@ -291,18 +291,17 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
     if (saves && !is_equal && !may_save(bytes_max)) return false;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
-    // The mark needs a connection. If connecting failed after save(), each retry would save again.
-    if (!*viewed && view.is_open()) TANIST_TRY(view.keep());
-    if (saves && !is_equal)
-        TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
-    // The chmod and the close of the view's connection change the stamp, too.
-    const bool renews_stamp = (known_.life != packed.life || view.is_kept()) &&
-                              TANIST_TRY(stamp_of(path_)) == view.place().stamp;
+    // If one of the next two steps failed after save(), each retry would save again.
+    if (!*viewed && view.is_open()) TANIST_TRY(view.keep());  // the mark needs a connection
     // Another database lay here, whose mode says nothing about this one.
     for (const char* end : {"", "-wal", "-shm"}) {
         if (known_.life != packed.life && !is_equal && path_exists(path_ + end))
             TANIST_TRY(make_private(path_ + end));
     }
+    if (saves && !is_equal)
+        TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
+    // The close of the view's connection changes the stamp, too.
+    const bool renews_stamp = view.is_kept() && TANIST_TRY(stamp_of(path_)) == view.place().stamp;
     known_.life = packed.life;
     FilePlace place = view.place();
     if (!*viewed) TANIST_TRY(view.set_mark(true, place));

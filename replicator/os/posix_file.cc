@@ -475,6 +475,7 @@ Status make_private(const std::string& path) {
     if (::fstat(file.get(), &found) != 0 || S_ISLNK(found.st_mode) ||
         !is_trusted_user(found.st_uid))
         return refused(path + " is a link, or a file of another user; remove it");
+    if ((found.st_mode & 07777) == 0600) return ok_status();  // a chmod would change the stamp
     if (::chmod(("/proc/self/fd/" + std::to_string(file.get())).c_str(), 0600) == 0)
         return ok_status();
     return os_error("restrict", path, errno);

@@ -85,6 +85,25 @@ def an_open_encrypted_file_spoils_no_backup_of_the_others(lab):
     assert values('copy/s.db') == [1]
 
 
+@contextlib.contextmanager
+def immutable(path):
+    if subprocess.run(['chattr', '+i', path]).returncode != 0:
+        raise Skipped('it must make a file immutable')
+    try:
+        yield
+    finally:
+        subprocess.run(['chattr', '-i', path], check=True)
+
+
+@case
+def a_file_that_a_replica_cannot_overwrite_is_saved_once_at_most(lab):
+    create('a/x.db', 1), lab.cluster(), os.chmod('b/x.db', 0o640)
+    with immutable('b/x.db'):
+        create('new', 2), os.rename('new', 'a/x.db'), eventually(lambda: problem_of(lab, 'x.db', 'b'))
+    shows('b/x.db', 2)
+    assert removed('b') == [[1]] and os.stat('b/x.db').st_mode & 0o777 == 0o600
+
+
 def pauses_in_sync_of(lab, name):
     """New daemons hang in each sync of that file while the link `hang` exists."""
     os.symlink(name, 'hang')
