@@ -57,7 +57,7 @@ Status remove_wal_of(const std::string& path);
 // Whether a process has the file open for writing. Requires: this one has no connection to it.
 bool is_being_written(const std::string& path);
 bool is_hot(const std::string& path);  // a WAL or journal that SQLite would play into its database
-bool is_write_protected(const std::string& path);
+bool is_write_protected(const std::string& path);  // by its mode, or by chattr +i
 void let_owner_write(const std::string& path);
 Status copy_permissions(const std::string& from, const File& to);
 Status sync_file_system(const std::string& path);

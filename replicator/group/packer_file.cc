@@ -583,7 +583,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
         const Errc code = viewed.error().code;
         const bool is_database =
             code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
-        return is_database ? viewed : ok_status();
+        return is_database && check_name(name) ? viewed : ok_status();
     }
     if (!marked && TANIST_TRY(has_foreign_mark(view, known))) overwritten_.insert(name);
     const bool is_marked = TANIST_TRY(view.is_marked());

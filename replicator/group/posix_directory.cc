@@ -130,7 +130,9 @@ bool is_being_written(const std::string& path) {
 
 bool is_write_protected(const std::string& path) {
     const Result<FileStat> found = stat_path(path);
-    return found && (found->mode & 0222) == 0 && ::geteuid() != 0;
+    if (found && (found->mode & 0222) == 0 && ::geteuid() != 0) return true;
+    // EPERM: it is immutable. A read-only mount does not count, because others may lack it.
+    return ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) != 0 && errno == EPERM;
 }
 
 void let_owner_write(const std::string& path) {

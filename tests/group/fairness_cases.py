@@ -104,6 +104,14 @@ def a_file_that_a_replica_cannot_overwrite_is_saved_once_at_most(lab):
     assert removed('b') == [[1]] and os.stat('b/x.db').st_mode & 0o777 == 0o600
 
 
+@case
+def a_fence_passes_over_an_immutable_file_and_a_name_without_room_for_a_wal(lab):
+    create('a/s.db'), create('a/x.db'), lab.cluster(), create('new', journal='delete'), os.rename('new', 'a/' + 'n' * 252 + '.db')
+    with immutable('a/x.db'):
+        lab.must('fence', 'a')
+        assert is_read_only('a/s.db') and 'may still write' not in lab.problems('a')
+
+
 def pauses_in_sync_of(lab, name):
     """New daemons hang in each sync of that file while the link `hang` exists."""
     os.symlink(name, 'hang')
