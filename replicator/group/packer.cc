@@ -428,7 +428,8 @@ void Packer::pace_long_steps() {
         const Work& work = one.second;
         return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
-    const bool waits = commits_wait() && control_->confirmations != 1;  // 1: degraded to none
+    const bool is_degraded = control_->confirmations == 1;  // the voters ask for none
+    const bool waits = is_degraded ? !rules_in_force(control_, now).empty() : commits_wait();
     if (!waits || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
 }
 

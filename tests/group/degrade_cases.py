@@ -32,6 +32,16 @@ def a_degraded_commit_does_not_wait_for_the_link_behind_a_long_one(lab):
 
 
 @case
+def a_strict_commit_passes_a_long_one_although_the_voters_have_degraded(lab):
+    a, b = elect(lab, 'abw', **DEGRADES).replace('w', '')
+    create(a + '/y.db'), lab.must('pause', a), lab.kill(a), relay(lab, b, bytes_a_second=1e6), lab.start(a), takes_writes(lab, a), lab.streams(a)
+    (strict := lab.waiting(a + '/y.db')).execute("PRAGMA tanist_on_timeout='fail'"), insert(strict, 1)
+    lab.waiting(a + '/x.db', 'async').execute('INSERT INTO ballast VALUES(randomblob(25000000))'), eventually(lambda: k(lab, a) == 0)
+    [insert(strict, 2) for _ in range(3)]
+    assert lab.must('status', b)['log']['bytes'] < 20e6
+
+
+@case
 def a_degrade_comes_after_the_primarys_own_timeout(lab):
     a, b = elect(lab, 'abw', **DEGRADES | dict(ack_timeout='1h')).replace('w', '')
     lab.must('pause', a), lab.kill(a)
