@@ -415,6 +415,15 @@ def a_file_beside_the_wal_of_the_former_one_is_not_moved(lab):
 
 
 @case
+def a_backup_warns_of_each_interrupted_move(lab):
+    create('a/y.db'), two_groups(lab), lab.nodes['d'].send_signal(signal.SIGSTOP)
+    for name in 'x.db', 'y.db':
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/' + name, '--to', 'c'], 'move.log')
+        eventually(lambda: os.path.exists('c/' + name)), mover.kill(), mover.wait()
+    assert all(f'a/{name} --to' in lab.must('backup', 'c/' + name, name)['warning'] for name in ('x.db', 'y.db'))
+
+
+@case
 def a_backup_warns_of_an_interrupted_move(lab):
     two_groups(lab)
     with waiting_move(lab) as mover:

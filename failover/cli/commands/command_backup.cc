@@ -105,9 +105,9 @@ std::string why_copy_is_old(const Layout& node, const std::optional<GroupFile>& 
         if (file && (name == file->name || (is_replica && (name == "." || name == ".problems"))))
             return "the copy may be old: " + sentence;
     }
-    const std::string move = node.is_group() ? describe_interrupted_move(node) : "";
-    if (move.empty() || (file && move.find("/" + file->name) == std::string::npos)) return "";
-    return "the copy may be old, because " + move;
+    if (!node.is_group()) return "";
+    const std::string move = describe_interrupted_move(node, file ? file->name : "");
+    return move.empty() ? "" : "the copy may be old, because " + move;
 }
 
 std::string warning_of(const Layout& layout) {

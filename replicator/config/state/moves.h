@@ -40,10 +40,16 @@ inline Status refuse_open_move(const Layout& group, const std::string& name) {
     return ok_status();
 }
 
-// "": there is none, or a move is running.
-inline std::string describe_interrupted_move(const Layout& group) {
-    const Result<NameSet> lines = read_moves(group);
-    if (!lines || lines->empty()) return lines ? "" : lines.error().message;
+// "": there is none, or a move is running. With a `name`, only the moves of that database count.
+inline std::string describe_interrupted_move(const Layout& group, const std::string& name = "") {
+    Result<NameSet> lines = read_moves(group);
+    if (!lines) return lines.error().message;
+    // The group's directory may have had another path then.
+    std::erase_if(*lines, [&](const std::string& line) {
+        return !name.empty() && !line.ends_with("/" + name) &&
+               line.find(move_arguments("/" + name, "/")) == std::string::npos;
+    });
+    if (lines->empty()) return "";
     if (Result<File> lock = File::open(group.move_lock(), File::Mode::read)) {
         if (const Result<bool> free = lock->try_lock(false); free && !*free) return "";
     }
