@@ -138,6 +138,8 @@ class DirectoryStore final : public Store {
             }
         } else if (!bytes) {
             return bytes.error();
+        } else if (noted == root_ + "\n" + disk + "\n") {
+            return ok_status();  // an earlier version wrote no way
         } else if (noted.starts_with(root_ + "\n") || noted.ends_with(way) ||
                    (std::ranges::count(noted, '\n') < 2 && path_exists(disk_note_))) {
             return Error{Errc::io, root_ +
