@@ -363,8 +363,8 @@ Status Engine::State::run(const SqliteApi& api) {
                         [this](const auto& endpoint, Lsn at, const auto& differing) {
                             verifier->take(endpoint, at, differing);
                         },
-                        [this](const auto& endpoint, PeerState state, Lsn received) {
-                            verifier->heard(endpoint, state, received);
+                        [this](const auto& endpoint, const auto& report, Lsn received) {
+                            verifier->heard(endpoint, report.state, report.is_asked, received);
                         },
                         began, !options.stands_in},
         *log, control, *capture);

@@ -500,7 +500,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Report& action) {
         control_.set_ack(peer.slot, {});
         has_heard_replica_ = true;
     }
-    options_.reported(peer.member.endpoint, action.state, peer.progress->view().received);
+    options_.reported(peer.member.endpoint, action, peer.progress->view().received);
     note(action.state == PeerState::refused ? NoteLevel::warning : NoteLevel::info, "replica",
          {{"endpoint", peer.member.endpoint},
           {"state", to_string(action.state)},

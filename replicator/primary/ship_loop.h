@@ -45,8 +45,9 @@ struct ShipLoopOptions {
     std::function<void(const std::string& endpoint, Lsn at, const SyncPages&)> compared =
         [](const auto&...) {};
     // Called on the ship thread when the state of a member changes.
-    std::function<void(const std::string& endpoint, PeerState, Lsn received)> reported =
-        [](const auto&...) {};
+    std::function<void(const std::string& endpoint, const replica_progress_action::Report&,
+                       Lsn received)>
+        reported = [](const auto&...) {};
     // The epoch and the log's end before the last boot, or else at the engine's start. Nothing:
     // replicas are allowed to be ahead.
     std::optional<Position> began = {};

@@ -154,7 +154,7 @@ void ShipLoop::ship_to(std::vector<Member> members) {
             return false;
         }
         perform(*peer, replica_progress_action::Disconnect{});
-        options_.reported(peer->member.endpoint, PeerState::connecting, Lsn(0));
+        options_.reported(peer->member.endpoint, {PeerState::connecting, ""}, Lsn(0));
         control_.set_ack(peer->slot, {});
         has_heard_replica_ = true;  // safe_lsn may have been this one's
         return true;

@@ -102,8 +102,8 @@ Result<std::string> Verifier::carry_out(const Order& order) {
     return report_of(whole, boot_now() - began);
 }
 
-void Verifier::heard(const std::string& endpoint, PeerState state, Lsn received) {
-    if (state == PeerState::syncing) keep_doubt_across_sync(received);
+void Verifier::heard(const std::string& endpoint, PeerState state, bool is_asked, Lsn received) {
+    if (state == PeerState::syncing) keep_doubt_across_sync(received, is_asked);
     const std::lock_guard lock(awaiting_);
     if (endpoint == repaired_) states_.put(state);
     // The ask was lost with its session. A sync may change the pages that are compared already.
@@ -379,16 +379,17 @@ Status Verifier::take_log(Work& work) {
 
 // A replica that the log cannot lead on takes this database's pages, and its equality then proves
 // nothing. Any other sync is a repair: the replica is empty or damaged, or an operator has decided.
-void Verifier::keep_doubt_across_sync(Lsn received) const {
+void Verifier::keep_doubt_across_sync(Lsn received, bool is_asked) const {
     if (received == Lsn(0) || !may_be_damaged_side(layout_, control_)) return;
     const auto reader = log_.reader();
-    for (Lsn at = received.next(), end = log_.end().position.lsn; at <= end; at = at.next()) {
-        const Result<RecordHeader> header = reader->header_of(at);
-        if (header && header->kind != RecordKind::gap) continue;
-        if (const Status kept = keep_differs(layout_, true); !kept)
-            note(NoteLevel::error, "a sync hides a difference", {{"reason", kept.error().message}});
-        return;
+    bool is_repair = is_asked;  // a replica also asks at a gap
+    for (Lsn at = received, end = log_.end().position.lsn; is_repair && at < end; at = at.next()) {
+        const Result<RecordHeader> header = reader->header_of(at.next());
+        is_repair = header && header->kind != RecordKind::gap;
     }
+    if (is_repair) return;
+    if (const Status kept = keep_differs(layout_, true); !kept)
+        note(NoteLevel::error, "a sync hides a difference", {{"reason", kept.error().message}});
 }
 
 // For the status. A replica that was not compared keeps the difference that was found before.

@@ -68,8 +68,9 @@ class Verifier {
     bool is_in_pass() const { return is_in_pass_.load(); }  // any thread
     // A replica's answer. Ship thread.
     void take(const std::string& endpoint, Lsn at, const SyncPages& differing);
-    // The state of a member has changed. Ship thread.
-    void heard(const std::string& endpoint, PeerState state, Lsn received);
+    // The state of a member has changed. Ship thread. `is_asked`: the replica or an operator has
+    // asked for this sync.
+    void heard(const std::string& endpoint, PeerState state, bool is_asked, Lsn received);
 
   private:
     // One replica's database.
@@ -123,7 +124,7 @@ class Verifier {
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked, Work& work);
     bool may_answer(const std::string& endpoint, Nanos waited) const;
     std::string why_no_answer(const std::string& endpoint) const;
-    void keep_doubt_across_sync(Lsn received) const;
+    void keep_doubt_across_sync(Lsn received, bool is_asked) const;
     std::set<std::string> take_synced();
     Status may_go_on(Work& work) const;
     Status take_log(Work& work);

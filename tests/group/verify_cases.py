@@ -104,6 +104,14 @@ def the_sync_of_a_replica_that_fell_behind_the_log_ends_no_doubt_of_the_primary(
 
 
 @case
+def the_sync_around_a_damaged_record_ends_no_doubt_of_the_primary(lab):
+    damage_primary(lab), lab.tanist('verify', A), lab.stop('b'), insert(db := lab.connect(A), 'a rare text'), insert(db, 7)
+    with open(eventually(lambda: next((path for path in glob.glob(A + '-tanist/log/*') if b'a rare text' in open(path, 'rb').read()), None)), 'r+b') as log:
+        log.seek(log.read().index(b'a rare text')), log.write(b'A')
+    start(lab, 'b'), eventually(lambda: 'may be damaged' in lab.problems(A))
+
+
+@case
 def a_primary_that_has_differed_blames_no_replica(lab):
     damage_primary(lab), pathlib.Path(A + '-tanist/differs').touch(), lab.tanist('verify', A), insert(lab.waiting(A, 'applied:1'), 1)
     assert 'may be damaged' in lab.problems(A) and not lab.problems(B)

@@ -53,9 +53,10 @@ struct ReplicaProgress::State {
     uint64_t random = 0;
     Phase phase = Phase::idle;
     SyncStep sync = SyncStep::none;
-    bool refused = false;  // the last session ended by a refusal; for the view
-    bool renew = false;    // the epoch changed: the session must say HELLO again
-    bool late = false;     // see ReplicaProgressView
+    bool sync_is_asked = false;  // see Report
+    bool refused = false;        // the last session ended by a refusal; for the view
+    bool renew = false;          // the epoch changed: the session must say HELLO again
+    bool late = false;           // see ReplicaProgressView
     // A distant replica needs long for its WELCOME. A replica that has just refused our key needs
     // a new attempt soon. So long and short attempts take turns, until one is answered.
     bool is_patient = false;
@@ -121,7 +122,7 @@ struct ReplicaProgress::State {
     void connect();
     void fail(std::string why, bool by_refusal);
     void stop_sync();
-    void start_sync(std::string why);
+    void start_sync(std::string why, bool is_asked = false);
     void start_streaming(Lsn first);
     void beat();
     Instant beat_at() const;
@@ -143,7 +144,7 @@ struct ReplicaProgress::State {
         if (phase != Phase::idle) fail(event.reason, false);
     }
     void on(const input::SyncOrdered& event) {
-        if (phase == Phase::streaming) start_sync(event.reason);
+        if (phase == Phase::streaming) start_sync(event.reason, true);
     }
     void on(const input::HistoryLookedUp& event);
     void on(const input::SyncSourceReady& event);
@@ -158,7 +159,7 @@ void ReplicaProgress::State::report() {
     if (state() == reported && reason == reported_reason) return;
     reported = state();
     reported_reason = reason;
-    emit(output::Report{reported, reported_reason});
+    emit(output::Report{reported, reported_reason, sync_is_asked});
 }
 
 void ReplicaProgress::State::connect() {
@@ -211,8 +212,9 @@ void ReplicaProgress::State::stop_sync() {
     emit(output::StopSync{});
 }
 
-void ReplicaProgress::State::start_sync(std::string why) {
+void ReplicaProgress::State::start_sync(std::string why, bool is_asked) {
     stop_sync();
+    sync_is_asked = is_asked;
     phase = Phase::syncing;
     sync = SyncStep::opening;
     following = false;
@@ -313,8 +315,8 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     late_files = {};
     late = (welcome.capabilities & kAppliesLate) != 0;
     refused = false;
-    if (welcome.state == ReplicaState::empty) return start_sync("it is empty");
-    if (welcome.state == ReplicaState::needs_sync) return start_sync("it asked for a sync");
+    if (welcome.state == ReplicaState::empty) return start_sync("it is empty", true);
+    if (welcome.state == ReplicaState::needs_sync) return start_sync("it asked for a sync", true);
     welcome_end = {welcome.end, welcome.end_chain};
     Lsn lsn = welcome.end.lsn;
     if (lsn > log.end.position.lsn) {
@@ -453,7 +455,7 @@ void ReplicaProgress::State::message(const Envelope& envelope, const Body& body,
     } else if (std::holds_alternative<Pong>(body)) {
         log_grew = true;  // the adapter's window has room again
     } else if (auto* need = std::get_if<NeedSync>(&body)) {
-        if (up()) start_sync(need->reason);
+        if (up()) start_sync(need->reason, true);
     } else if (auto* ask = std::get_if<SyncAsk>(&body)) {
         if (on_sync_socket) sync_ask(*ask);
     }

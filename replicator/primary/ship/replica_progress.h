@@ -134,6 +134,7 @@ struct CheckLog {
 struct Report {
     PeerState state;
     std::string reason;
+    bool is_asked = false;  // of a sync: the replica or an operator has asked for it
 };
 }  // namespace replica_progress_action
 using ReplicaProgressAction =
