@@ -107,6 +107,27 @@ bool are_needed(const std::vector<Member>& missed, const std::vector<Member>& ru
     return !config.manual() && 2 * votes <= config.members.size();
 }
 
+// A successor knows nothing of this node's findings, and its archive would let good bases expire.
+Status check_differences(const Layout& layout, const Control& control, const Member& target,
+                         bool may_choose) {
+    const Json verified = TANIST_TRY(verified_json(layout, control));
+    if (is_untold(verified, target.endpoint)) {
+        return refused(
+            target.name +
+            " differs from this node, and either may be damaged; first find the damaged "
+            "side, as with PRAGMA integrity_check; if it is the replica, run tanist "
+            "resync; if it is this node, mend any disk problem in its status, and remove " +
+            layout.verified());
+    }
+    if (!may_choose || !path_exists(layout.differs()) ||
+        differing_pages_of(verified, target.endpoint) != 0)
+        return ok_status();
+    return refused(target.name +
+                   " may have the pages of this node, which may be damaged; first check both, as "
+                   "with PRAGMA integrity_check, and remove " +
+                   layout.differs());
+}
+
 }  // namespace
 
 Status Handover::check_own_role() const {
@@ -165,16 +186,10 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
     // A stop chooses such a member only if it has no other, so the voters would elect it anyway.
-    if (!said.unfit.empty() && (elections_.manual() || !is_leaving()))
+    const bool may_choose = elections_.manual() || !is_leaving();
+    if (!said.unfit.empty() && may_choose)
         return refused(target.name + " cannot take over: " + said.unfit);
-    if (is_untold(TANIST_TRY(verified_json(site_.layout, site_.control)), target.endpoint)) {
-        return refused(
-            target.name +
-            " differs from this node, and either may be damaged; first find the damaged "
-            "side, as with PRAGMA integrity_check; if it is the replica, run tanist "
-            "resync; if it is this node, mend any disk problem in its status, and remove " +
-            site_.layout.verified());
-    }
+    TANIST_TRY(check_differences(site_.layout, site_.control, target, may_choose));
     std::string warning =
         what_successor_lacks(status_document(site_.layout), site_.settings, target.name, said);
     const auto warn = [&](const std::string& more) {

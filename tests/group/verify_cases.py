@@ -92,6 +92,7 @@ def the_sync_after_a_gap_ends_no_doubt_of_the_primary(lab):
     damage_primary(lab), lab.tanist('verify', A), lab.stop('a')
     run(A, 'INSERT INTO t VALUES(5)'), start(lab, 'a'), eventually(lambda: 5 in values(B))
     assert 'may be damaged' in lab.problems(A) and 'before any resync' in str(lab.tanist('resync', A, 'b'))
+    eventually(lambda: lab.tanist('verify', A).get('differing_pages') == 0 and 'b may have the pages' in str(lab.tanist('switchover', A, '--to', 'b')))
     os.remove(A + '-tanist/differs'), lab.must('verify', A), eventually(lambda: not lab.problems(A))
 
 
