@@ -293,6 +293,13 @@ def an_emptied_note_of_its_disk_lets_no_archive_begin_below_the_mount_point(lab)
 
 
 @case
+def an_emptied_archive_begins_anew_with_an_earlier_versions_note_of_its_disk(lab):
+    archive_on_disk(lab, 'backup/app'), lab.stop('a'), [shutil.rmtree(path) for path in glob.glob('backup/app/*')]
+    (note := pathlib.Path('a/x.db-tanist/archive-disk')).write_text(''.join(note.read_text().splitlines(True)[:2]))
+    lab.serve('a', '--db', 'a/x.db'), insert(lab.connect('a/x.db'), 1), eventually(lambda: glob.glob('backup/app/*/base/*'))
+
+
+@case
 def a_damaged_position_of_the_archive_command_is_reported(lab):
     create('a/x.db'), lab.must('init', 'a/x.db'), open('a/x.db-tanist/archived', 'w').close()
     lab.serve('a', '--db', 'a/x.db', '--archive-command', 'true %p'), eventually(lambda: 'may have a gap' in lab.must('status', 'a/x.db')['notice'])
