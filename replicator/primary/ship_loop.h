@@ -109,6 +109,7 @@ class ShipLoop {
         Instant answered_at{0};
         Instant keeps_place_until{0};  // see why_double()
 
+        void note_round_trip(bool has_session);
         SendWindow& window_of(LinkId link) { return link == main ? main_window : sync_window; }
         SendWindow new_window() const {
             return takes_pings ? SendWindow::smallest() : SendWindow();

@@ -58,6 +58,11 @@ void ShipLoop::show_doubt() {
                   "the way on of a replica");
 }
 
+void ShipLoop::Peer::note_round_trip(bool has_session) {
+    if (!has_session) round_trip.reset();
+    shortest_trip = round_trip ? std::min(*round_trip, shortest_trip) : Nanos::max();
+}
+
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
     control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);
@@ -94,10 +99,8 @@ void ShipLoop::publish_views() {
         overdue |= uint64_t{view.install_is_overdue} << i;
         const Lag lag = history_.behind(view.reached(), now);
         Peer& peer = *peers_[i];
-        if (view.state < PeerState::syncing) peer.round_trip.reset();
+        peer.note_round_trip(view.state >= PeerState::syncing);
         const std::optional<Nanos> none, trip = streams ? peer.round_trip : none;
-        peer.shortest_trip =
-            peer.round_trip ? std::min(*peer.round_trip, peer.shortest_trip) : Nanos::max();
         if (trip) nearest = std::min(nearest, peer.shortest_trip);
         if (trip) farthest = std::max(farthest, peer.shortest_trip);
         const std::optional<Nanos> acks_in = may_confirm(peer) ? trip : none;

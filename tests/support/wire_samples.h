@@ -28,10 +28,24 @@ inline bool names_a_sync(const Body& body) {
     return std::holds_alternative<SyncBegin>(body) || std::holds_alternative<Ack>(body);
 }
 
+inline std::vector<Message> in_envelopes(std::vector<Body> bodies) {
+    const Envelope envelope{.session = 0x1122334455667788, .epoch = Epoch(7), .lsn = Lsn(104512)};
+    std::vector<Message> messages;
+    for (Body& body : bodies) {
+        Message message{envelope, std::move(body)};
+        if (std::holds_alternative<Data>(message.body)) {
+            message.envelope.offset = 512;
+            message.envelope.flags = kDataLast;
+        }
+        if (names_a_sync(message.body)) message.envelope.offset = 2;
+        messages.push_back(std::move(message));
+    }
+    return messages;
+}
+
 inline std::vector<Message> wire_samples() {
     static const Bytes chunk = counted(300);
     static const Bytes images = counted(3 * 512);
-    const Envelope envelope{.session = 0x1122334455667788, .epoch = Epoch(7), .lsn = Lsn(104512)};
     Position end{Epoch(7), Lsn(104512)};
     Hello hello{.capabilities = 5,
                 .cluster = filled<ClusterId>(1),
@@ -88,17 +102,7 @@ inline std::vector<Message> wire_samples() {
         Removal{counted(80)},
         Ping{65544},
         Pong{65544}};
-    std::vector<Message> messages;
-    for (Body& body : bodies) {
-        Message message{envelope, std::move(body)};
-        if (std::holds_alternative<Data>(message.body)) {
-            message.envelope.offset = 512;
-            message.envelope.flags = kDataLast;
-        }
-        if (names_a_sync(message.body)) message.envelope.offset = 2;
-        messages.push_back(std::move(message));
-    }
-    return messages;
+    return in_envelopes(std::move(bodies));
 }
 
 }  // namespace tanist::testing
