@@ -97,7 +97,7 @@ class ShipLoop {
         LinkId sync = 0;
         SyncJob job = 0;
         SendWindow main_window, sync_window;
-        std::deque<SyncWorkerAnswer> pages;  // wait for the window; the replica's asks bound them
+        std::deque<SyncWorkerAnswer> pages;  // wait for the window
         std::optional<uint64_t> settling;    // the capture barrier a sync waits for at its end
         uint64_t session = 0;
         NodeKey answered_as;                 // in its last WELCOME

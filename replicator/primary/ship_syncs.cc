@@ -4,6 +4,18 @@
 #include "replicator/primary/ship_loop.h"
 
 namespace tanist {
+namespace {
+
+// The open asks of a correct replica stand for a quarter of this.
+constexpr uint64_t kWaitingPageBytesMax = 64u << 20;
+
+uint64_t bytes_of(const std::deque<SyncWorkerAnswer>& answers) {
+    uint64_t bytes = 0;
+    for (const SyncWorkerAnswer& answer : answers) bytes += kEnvelopeBytes + answer.body.size();
+    return bytes;
+}
+
+}  // namespace
 
 // The last settled record. The database's pages show at least the commits up to it.
 Result<LogPoint> ShipLoop::settled_point(Peer& peer) {
@@ -44,8 +56,9 @@ void ShipLoop::act(Peer& peer, replica_progress_action::AnswerSyncAsk& action) {
     ask.envelope = action.envelope;
     ask.ask = std::move(action.ask);
     // Large chunks are faster, but one of them holds up a slow link for seconds.
-    if (peer.sync_window.bytes() < 2 * ask.chunk_bytes) ask.chunk_bytes = limits::kSentChunkBytes;
-    if (!syncs_->ask(std::move(ask)))
+    if (!peer.takes_pings || peer.sync_window.bytes() < 2 * ask.chunk_bytes)
+        ask.chunk_bytes = limits::kSentChunkBytes;
+    if (bytes_of(peer.pages) > kWaitingPageBytesMax || !syncs_->ask(std::move(ask)))
         step(peer, replica_progress_event::LinkFailed{"it asks for too many pages at once"});
 }
 
