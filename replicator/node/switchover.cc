@@ -119,13 +119,13 @@ Status check_differences(const Layout& layout, const Control& control, const Mem
             "resync; if it is this node, mend any disk problem in its status, and remove " +
             layout.verified());
     }
-    if (!may_choose || !path_exists(layout.differs()) ||
-        differing_pages_of(verified, target.endpoint) != 0)
-        return ok_status();
+    // An operator who has found the damaged side removes one of the two files.
+    if (!may_choose || !path_exists(layout.differs()) || verified.is_null()) return ok_status();
     return refused(target.name +
                    " may have the pages of this node, which may be damaged; first check both, as "
-                   "with PRAGMA integrity_check, and remove " +
-                   layout.differs());
+                   "with PRAGMA integrity_check; if this node is sound, remove " +
+                   layout.differs() + "; if only " + target.name + " is, remove " +
+                   layout.verified());
 }
 
 }  // namespace

@@ -105,6 +105,13 @@ def the_sync_of_a_replica_that_fell_behind_the_log_ends_no_doubt_of_the_primary(
 
 
 @case
+def a_doubted_primary_hands_over_to_the_replica_that_its_operator_has_chosen(lab):
+    damage_primary(lab), pathlib.Path(A + '-tanist/differs').touch(), lab.tanist('verify', A), os.remove(A + '-tanist/verified')
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b'))
+    assert os.path.exists(A + '-tanist/differs')
+
+
+@case
 def the_sync_around_a_damaged_record_ends_no_doubt_of_the_primary(lab):
     damage_primary(lab), lab.tanist('verify', A), lab.stop('b'), insert(db := lab.connect(A), 'a rare text'), insert(db, 7)
     with open(eventually(lambda: next((path for path in glob.glob(A + '-tanist/log/*') if b'a rare text' in open(path, 'rb').read()), None)), 'r+b') as log:
