@@ -366,6 +366,12 @@ Result<int64_t> Pack::count_changes(const std::string& name) {
     return integer("SELECT count(*) FROM changes WHERE ? IN (name, old_name)", {view_of(name)});
 }
 
+Result<uint32_t> Pack::last_stored_page(const PackedFile& file) {
+    return static_cast<uint32_t>(
+        TANIST_TRY(integer("SELECT coalesce(max(key), 0) FROM pages WHERE key BETWEEN ? AND ?",
+                           {key_of(file.id, 1), key_of(file.id, UINT32_MAX)})));
+}
+
 Result<uint64_t> Pack::unused_bytes() {
     const int64_t pages = TANIST_TRY(integer("PRAGMA freelist_count"));
     return static_cast<uint64_t>(pages * TANIST_TRY(integer("PRAGMA page_size")));

@@ -106,6 +106,7 @@ class Pack {
     Result<std::vector<PageHash>> hash_last_changes(const PackedFile& file);
     Result<int64_t> count_changes(const std::string& name);  // of those that are kept
     Result<int64_t> last_change();
+    Result<uint32_t> last_stored_page(const PackedFile& file);  // staged ones count; 0: none
     Result<uint64_t> unused_bytes();  // of the free pages, which a write takes first
     // The oldest changes are forgotten, so the first number may be higher than `number` + 1.
     Result<std::vector<Change>> changes_after(int64_t number);

@@ -15,7 +15,10 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
-constexpr uint64_t kGrowthSpareMax = 64u << 20;  // for the log and the pack's WAL
+// The log and the pack's WAL grow during a job. The difference also keeps a job that was refused
+// from beginning again at once.
+constexpr uint64_t kSpareAtFirstStep = 64u << 20;
+constexpr uint64_t kSpareAtLaterSteps = 8u << 20;
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -135,11 +138,11 @@ Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string
     const auto bytes_after = [&](uint32_t pgno) {
         return uint64_t{view.pages() - std::min(pgno, view.pages())} * file_.page_bytes;
     };
-    const uint32_t last_compared = compared_ == 0 ? 0 : suspects_[compared_ - 1];
-    const uint64_t left = bytes_after(std::max(file_.pages, last_compared));
-    if (left <= kStepBytes) return ok_status();
+    const uint64_t growth = bytes_after(file_.pages);
+    if (growth <= kStepBytes) return ok_status();
+    const uint64_t left = std::min(growth, bytes_after(TANIST_TRY(pack.last_stored_page(file_))));
     const uint64_t reused = std::min(left, TANIST_TRY(pack.unused_bytes()));
-    const uint64_t spare = std::min(bytes_after(file_.pages), kGrowthSpareMax);
+    const uint64_t spare = std::min(growth, steps_ == 0 ? kSpareAtFirstStep : kSpareAtLaterSteps);
     return check_room("replicating " + name_, left - reused + spare, folder);
 }
 

@@ -547,7 +547,8 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     const PackedFile unfinished =
         work.job && work.job->is_new() ? work.job->file() : work.unfinished;
     drop_job(work);
-    if (error.code == Errc::busy || error.code == Errc::refused) work.unfinished = unfinished;
+    if (error.code == Errc::busy || error.code == Errc::refused || error.code == Errc::no_space)
+        work.unfinished = unfinished;
     if (!work.view.is_kept() || error.code != Errc::busy) work.view.close();
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;

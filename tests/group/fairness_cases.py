@@ -77,6 +77,15 @@ def a_file_that_does_not_fit_twice_leaves_the_disk_to_the_others(lab):
 
 
 @case
+def a_file_that_runs_out_of_room_halfway_goes_on_from_there(lab):
+    resize = lambda size: subprocess.run(['mount', '-o', f'remount,size={size}', 'a'], check=True)
+    lab.small_disk('a'), resize('300m'), narrow_group(lab, rate=8e6), create('a/large', 7, megabytes=40), os.rename('a/large', 'a/x.db')
+    eventually(lambda: logged(lab, 'a') > 20), resize(shutil.disk_usage('a').used + (20 << 20))
+    eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db')), resize('300m'), shows('b/x.db', 7)
+    assert os.path.getsize('a/.group') < 50e6 and logged(lab, 'a') < 50
+
+
+@case
 def an_open_encrypted_file_spoils_no_backup_of_the_others(lab):
     create('a/s.db', 1), create('a/x.db'), lab.program('a/x.db', 'INSERT INTO t VALUES(1)')
     with open('a/x.db', 'r+b') as file:
