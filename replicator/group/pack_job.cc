@@ -15,10 +15,7 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
-// The log and the pack's WAL grow during a job. The difference also keeps a job that was refused
-// from beginning again at once.
-constexpr uint64_t kSpareAtFirstStep = 64u << 20;
-constexpr uint64_t kSpareAtLaterSteps = 8u << 20;
+constexpr uint64_t kGrowthSpareMax = 64u << 20;
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -139,10 +136,16 @@ Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string
         return uint64_t{view.pages() - std::min(pgno, view.pages())} * file_.page_bytes;
     };
     const uint64_t growth = bytes_after(file_.pages);
-    if (growth <= kStepBytes) return ok_status();
-    const uint64_t left = std::min(growth, bytes_after(TANIST_TRY(pack.last_stored_page(file_))));
+    // A staged page lies beside its former image. Only the comparison shows how many will follow.
+    const uint64_t staged = image_bytes() >= kStepBytes ? image_bytes() : 0;
+    if (growth <= kStepBytes && staged == 0) return ok_status();
+    const uint64_t unstored = bytes_after(TANIST_TRY(pack.last_stored_page(file_)));
+    const uint64_t left = std::max(std::min(growth, unstored), staged);
     const uint64_t reused = std::min(left, TANIST_TRY(pack.unused_bytes()));
-    const uint64_t spare = std::min(growth, steps_ == 0 ? kSpareAtFirstStep : kSpareAtLaterSteps);
+    const uint64_t most = staged != 0 ? suspects_.size() * file_.page_bytes : growth;
+    // The log and the pack's WAL may take half of the spare. The other half is for the log's next
+    // segment. The difference also keeps a job that was refused from beginning again at once.
+    const uint64_t spare = std::min(most, kGrowthSpareMax) / (has_stored_ ? 2 : 1);
     return check_room("replicating " + name_, left - reused + spare, folder);
 }
 
@@ -220,6 +223,7 @@ Status PackJob::stage(Pack& pack) {
     if (file_.id == 0) file_ = TANIST_TRY(pack.add(file_.page_bytes));
     for (const auto& [pgno, image] : std::exchange(images_, {}))
         has_staged_ |= TANIST_TRY(pack.stage(file_, pgno, image));
+    has_stored_ = true;
     return ok_status();
 }
 

@@ -31,7 +31,7 @@ class PackJob {
     void reuse(const PackedFile& unfinished) {
         if (is_new_ && unfinished.page_bytes == file_.page_bytes) file_.id = unfinished.id;
     }
-    // Call before each step. no_space: the pages that the file has gained would fill the disk of
+    // Call before each step. no_space: the pages that this job stores would fill the disk of
     // `folder`, on which the other databases commit.
     Status check_growth(Pack& pack, const FileView& view, const std::string& folder) const;
     // True: the pack has the view's state. After an overdue read of the view the job may go on.
@@ -98,7 +98,8 @@ class PackJob {
     bool is_repeated_ = false;
     bool is_awaited_ = false;
     bool is_tidy_ = false;
-    bool has_staged_ = false;
+    bool has_stored_ = false;  // stage() has run...
+    bool has_staged_ = false;  // ...for a page that the packed state has, too
     PageList suspects_;
     size_t steps_ = 0;
     size_t compared_ = 0;

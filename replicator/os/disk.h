@@ -19,8 +19,8 @@ inline constexpr const char* kMountAgain = "look for disk errors in dmesg, and m
 // The end of a sentence about a failed write; "" if this process has no limit of file sizes. An
 // engine keeps the hard limit of the job that has started it.
 std::string file_size_advice();
-// no_space: the disk of `folder` has fewer free bytes than `work` needs. A disk that cannot be
-// measured passes.
+// no_space: the disk of `folder` has fewer free bytes than `work` needs. A disk that reports no
+// size passes.
 Status check_room(const std::string& work, uint64_t bytes, const std::string& folder);
 std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
 // "@257" for a directory in that subvolume of btrfs, else "". A snapshot has the birth_of() of its

@@ -100,8 +100,9 @@ std::string file_size_advice() {
 }
 
 Status check_room(const std::string& work, uint64_t bytes, const std::string& folder) {
-    const Result<uint64_t> room = free_bytes(folder);
-    if (!room || *room >= bytes) return ok_status();
+    struct statvfs disk {};
+    const bool has_size = ::statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks != 0;
+    if (!has_size || uint64_t{disk.f_bavail} * disk.f_frsize >= bytes) return ok_status();
     return Error{Errc::no_space,
                  work + " needs " + size_text(bytes) + "; make room on the disk of " + folder};
 }

@@ -261,7 +261,7 @@ def a_rule_that_a_full_disk_refused_is_kept_later(lab):
 def a_pack_on_a_full_disk_warns_once_for_many_tries(lab):
     lab.small_disk('a'), create('a/x.db'), lab.cluster()
     with stock('a/x.db') as db:
-        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO ballast VALUES(randomblob(5000000))')
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO ballast VALUES(randomblob(1000000)); PRAGMA wal_checkpoint')
         with full_disk('a'):
-            (before := lab.bytes_read('a')), db.close(), eventually(lambda: lab.bytes_read('a') > before + 50_000_000)
+            (before := lab.bytes_read('a')), db.close(), eventually(lambda: lab.bytes_read('a') > before + 10_000_000)
             assert open('a.log').read().count('.group: database or disk is full') == 1

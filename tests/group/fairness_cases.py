@@ -73,15 +73,34 @@ def a_file_that_does_not_fit_twice_leaves_the_disk_to_the_others(lab):
     lab.small_disk('a'), create('a/s.db'), lab.cluster(), create('a/large', 7, megabytes=45), os.rename('a/large', 'a/x.db')
     eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db')), insert(lab.waiting('a/s.db'), 1)
     assert shutil.disk_usage('a').free > 20e6
-    subprocess.run(['mount', '-o', 'remount,size=300m', 'a'], check=True), shows('b/x.db', 7)
+    resize('a', '300m'), shows('b/x.db', 7)
+
+
+def resize(node, size):
+    subprocess.run(['mount', '-o', f'remount,size={size}', node], check=True)
+
+
+def leave_free(node, megabytes):
+    resize(node, shutil.disk_usage(node).used + (megabytes << 20))
+
+
+@case
+def a_rewritten_file_that_does_not_fit_leaves_the_disk_to_the_others(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), create('a/x.db', megabytes=40), lab.cluster(), create('a/new', 7, megabytes=40)
+    leave_free('a', 5), os.rename('a/new', 'a/x.db'), eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db'))
+    insert(lab.waiting('a/s.db'), 1), resize('a', '400m'), shows('b/x.db', 7)
+
+
+@case
+def a_disk_that_reports_no_size_takes_a_large_file(lab):
+    lab.mount('a', '-t', 'tmpfs', '-o', 'size=0,mode=700', 'tmpfs'), create('a/x.db', 1, megabytes=3), lab.cluster(), shows('b/x.db', 1)
 
 
 @case
 def a_file_that_runs_out_of_room_halfway_goes_on_from_there(lab):
-    resize = lambda size: subprocess.run(['mount', '-o', f'remount,size={size}', 'a'], check=True)
-    lab.small_disk('a'), resize('300m'), narrow_group(lab, rate=8e6), create('a/large', 7, megabytes=40), os.rename('a/large', 'a/x.db')
-    eventually(lambda: logged(lab, 'a') > 20), resize(shutil.disk_usage('a').used + (20 << 20))
-    eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db')), resize('300m'), shows('b/x.db', 7)
+    lab.small_disk('a'), resize('a', '300m'), narrow_group(lab, rate=8e6), create('a/large', 7, megabytes=40), os.rename('a/large', 'a/x.db')
+    eventually(lambda: logged(lab, 'a') > 20), leave_free('a', 20)
+    eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db')), resize('a', '300m'), shows('b/x.db', 7)
     assert os.path.getsize('a/.group') < 50e6 and logged(lab, 'a') < 50
 
 
