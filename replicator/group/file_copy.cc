@@ -99,6 +99,15 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
     return outdates;
 }
 
+// A long commit that does not fit would leave its frames on the disk of the other databases.
+Status check_room_for_commit(const std::string& path, const PackedFile& packed, uint64_t pages) {
+    if (pages * packed.page_bytes <= limits::kLargeFileBytes) return ok_status();
+    const uint64_t has =
+        TANIST_TRY(stat_path(path)).bytes + TANIST_TRY(stat_if_there(path + "-wal")).bytes;
+    const uint64_t needs = (pages + packed.pages) * packed.page_bytes + limits::kLargeFileBytes;
+    return check_room(path, needs - std::min(needs, has), directory_of(path));
+}
+
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
     const size_t page_bytes = packed.page_bytes;
     Bytes images;
@@ -414,6 +423,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
         known_.place.stamp = stamp;
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
+    TANIST_TRY(check_room_for_commit(path_, packed, pages.size()));
     PackedPages source(pack, packed, std::move(pages));
     TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, Synchronous::off, Nanos(0)));
     known_.tag = packed.tag;

@@ -97,6 +97,17 @@ def a_disk_that_reports_no_size_takes_a_large_file(lab):
 
 
 @case
+def a_commit_that_does_not_fit_into_a_replicas_file_leaves_the_disk_to_the_others(lab):
+    lab.small_disk('b'), resize('b', '400m'), create('a/s.db'), create('a/x.db'), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        lab.waiting('a/x.db').executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(30e6)); INSERT INTO t VALUES(7); COMMIT')
+        insert(lab.waiting('a/s.db', 'applied:1'), 1), leave_free('b', 20)
+    eventually(lambda: 'x.db needs' in problem_of(lab, 'x.db', 'b'))
+    assert os.path.getsize('b/x.db-wal') < 1e6
+    resize('b', '400m'), shows('b/x.db', 7)
+
+
+@case
 def a_file_that_runs_out_of_room_halfway_goes_on_from_there(lab):
     lab.small_disk('a'), resize('a', '300m'), narrow_group(lab, rate=8e6), create('a/large', 7, megabytes=40), os.rename('a/large', 'a/x.db')
     eventually(lambda: logged(lab, 'a') > 20), leave_free('a', 20)
