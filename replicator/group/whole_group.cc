@@ -230,11 +230,12 @@ Status await_answer(const Layout& layout, const Control& control, const std::str
 }  // namespace
 
 Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix,
-                                            const Patterns& more) {
+                                            const Patterns& more, const std::string& beside) {
     const Patterns own = TANIST_TRY(Patterns::read(layout));
     const Patterns patterns = TANIST_TRY(own.with(more));
     std::vector<std::string> names;
     for (const std::string& directory : patterns.directories()) {
+        if (!beside.empty() && directory != directory_part(beside)) continue;
         TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
         if (!path_exists(layout.path_of(directory))) continue;  // the packer reports it
         const auto files = TANIST_TRY(list_without_directories(layout.path_of(directory)));
@@ -498,7 +499,7 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only) {
     const auto pack = TANIST_TRY(open_to_read(api, layout.db));
     std::map<std::string, Difference> open;
-    for (const auto& names : {pack->names(), list_files(layout)}) {
+    for (const auto& names : {pack->names(), list_files(layout, "", {}, only)}) {
         if (!names) return names.error();
         for (const std::string& name : *names) {
             if (only.empty() || name == only) open[name];
@@ -548,7 +549,7 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
         return late;
     }
     const auto is_other = [&](const std::string& name) { return !only.empty() && name != only; };
-    std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    std::vector<std::string> names = TANIST_TRY(list_files(layout, "", {}, only));
     std::erase_if(names, is_other);
     const Instant began = boot_now();
     WakePipe pipe;

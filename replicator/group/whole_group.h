@@ -11,8 +11,10 @@
 namespace tanist {
 
 // The names of the files that the group's patterns or `more` match, once `suffix` is taken off.
+// With a name `beside`, only its directory is read, so a fault of another one does not count.
 Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix = "",
-                                            const Patterns& more = {});
+                                            const Patterns& more = {},
+                                            const std::string& beside = "");
 // Makes the pack of a primary from its files, unless it has one. The pack gets its name when it is
 // complete, so no replica ever takes a part of it for the whole. Requires: the group's directory.
 Status make_pack(const SqliteApi& api, const Layout& layout);

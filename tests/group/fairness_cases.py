@@ -108,6 +108,12 @@ def a_commit_that_does_not_fit_into_a_replicas_file_leaves_the_disk_to_the_other
 
 
 @case
+def a_file_in_the_place_of_a_directory_stops_no_verify_of_another_database(lab):
+    os.mkdir('a/eu'), create('a/s.db'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.cluster()
+    shutil.rmtree('a/eu'), pathlib.Path('a/eu').touch(), lab.must('verify', 'a/s.db')
+
+
+@case
 def a_file_that_runs_out_of_room_halfway_goes_on_from_there(lab):
     lab.small_disk('a'), resize('a', '300m'), narrow_group(lab, rate=8e6), create('a/large', 7, megabytes=40), os.rename('a/large', 'a/x.db')
     eventually(lambda: logged(lab, 'a') > 20), leave_free('a', 20)
