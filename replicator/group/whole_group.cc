@@ -48,8 +48,8 @@ Result<std::vector<std::string>> replicated_names(const SqliteApi& api, const La
     return names;
 }
 
-Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
-                            Instant& committed) {
+Result<KnownFile> pack_file(const Layout& layout, Pack& pack, FileView& view,
+                            const std::string& name, Instant& committed) {
     TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
@@ -59,6 +59,7 @@ Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
             TANIST_TRY(pack.begin_write());
             committed = boot_now();
         }
+        TANIST_TRY(job.check_growth(pack, view, layout.root()));
         if (TANIST_TRY(job.step(pack, view)))
             return KnownFile{job.file().tag, view.place(), *marked, job.file().life,
                              job.file().change};
@@ -83,8 +84,9 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         FileView view(api, layout.path_of(name));
         // The packer goes on trying, and reports the file.
         for (int polls = 0; polls < kFilePolls; ++polls, pause_for(kBetweenPolls)) {
-            const Result<KnownFile> known = pack_file(pack, view, name, committed);
-            if (pack.failed()) return known.error();
+            const Result<KnownFile> known = pack_file(layout, pack, view, name, committed);
+            if (pack.failed() || (!known && known.error().code == Errc::no_space))
+                return known.error();
             if (known) ledger.set(name, *known);
             if (known) missing.erase(name);
             if (known || !may_pass_soon(known.error())) break;
@@ -103,6 +105,20 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         TANIST_TRY(write_names(layout.directories(), directories));
     }
     return pack.commit();
+}
+
+Status write_pack(const SqliteApi& api, const Layout& layout, const std::string& path) {
+    TANIST_TRY(Pack::create(api, path));
+    auto pack = TANIST_TRY(Pack::open(api, path));
+    TANIST_TRY(fill_pack(api, layout, *pack));
+    pack.reset();
+    if (!path_exists(path + "-wal")) return ok_status();
+    return Error{Errc::no_space, path + " could not be completed; make room on its disk"};
+}
+
+Status remove_unfinished_pack(const std::string& path) {
+    TANIST_TRY(remove_path(path));
+    return remove_wal_of(path);
 }
 
 // Extracting a database would delete the WAL of its name.
@@ -140,10 +156,16 @@ Status save_files(const Layout& layout, Pack& pack, uint64_t transactions,
     const std::string folder = directory_of(unfinished);
     TANIST_TRY(make_directory(directory_of(folder)));
     NameSet tags;
+    uint64_t bytes = 0;
+    for (const std::string& name : names) {
+        const PackedFile packed = TANIST_TRY(pack.find(name)).value_or(PackedFile{});
+        bytes += uint64_t{packed.pages} * packed.page_bytes;
+        tags.insert(std::to_string(packed.tag));
+    }
+    TANIST_TRY(check_room("saving the changed databases", bytes, layout.directory));
     for (const std::string& name : names) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
         TANIST_TRY(extract_named(pack, name, {path}));
-        tags.insert(std::to_string(TANIST_TRY(pack.find(name)).value_or(PackedFile{}).tag));
     }
     for (const std::string& name : deleted) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
@@ -268,15 +290,11 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
                        layout.behind());
     }
     const std::string unfinished = layout.db + "-new";
-    TANIST_TRY(remove_path(unfinished));
-    TANIST_TRY(remove_wal_of(unfinished));
-    TANIST_TRY(Pack::create(api, unfinished));
-    {
-        const auto pack = TANIST_TRY(Pack::open(api, unfinished));
-        TANIST_TRY(fill_pack(api, layout, *pack));
+    TANIST_TRY(remove_unfinished_pack(unfinished));
+    if (Status written = write_pack(api, layout, unfinished); !written) {
+        static_cast<void>(remove_unfinished_pack(unfinished));  // it may have filled the disk
+        return written;
     }
-    if (path_exists(unfinished + "-wal"))
-        return Error{Errc::no_space, unfinished + " could not be completed; make room on its disk"};
     TANIST_TRY(remove_wal_of(layout.db));
     TANIST_TRY(remove_path(layout.clean_stop()));
     TANIST_TRY(rename_to_new(unfinished, layout.db));

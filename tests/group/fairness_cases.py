@@ -92,6 +92,12 @@ def a_rewritten_file_that_does_not_fit_leaves_the_disk_to_the_others(lab):
 
 
 @case
+def an_init_without_room_names_the_file_and_leaves_nothing(lab):
+    lab.small_disk('a'), create('a/x.db', megabytes=50)
+    assert 'replicating x.db needs' in str(lab.tanist('init', 'a')) and not glob.glob('a/.group-new*')
+
+
+@case
 def a_disk_that_reports_no_size_takes_a_large_file(lab):
     lab.mount('a', '-t', 'tmpfs', '-o', 'size=0,mode=700', 'tmpfs'), create('a/x.db', 1, megabytes=3), lab.cluster(), shows('b/x.db', 1)
 
