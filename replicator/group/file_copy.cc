@@ -100,12 +100,12 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
 }
 
 // A long commit that does not fit would leave its frames on the disk of the other databases.
-Status check_room_for_commit(const std::string& path, const PackedFile& packed, uint64_t pages) {
-    if (pages * packed.page_bytes <= limits::kLargeFileBytes) return ok_status();
+Result<uint64_t> room_to_commit(const std::string& path, const PackedFile& packed, size_t pages) {
+    if (pages * packed.page_bytes <= limits::kLargeFileBytes) return uint64_t{0};
     const uint64_t has =
         TANIST_TRY(stat_path(path)).bytes + TANIST_TRY(stat_if_there(path + "-wal")).bytes;
     const uint64_t needs = (pages + packed.pages) * packed.page_bytes + limits::kLargeFileBytes;
-    return check_room(path, needs - std::min(needs, has), directory_of(path));
+    return needs - std::min(needs, has);
 }
 
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
@@ -300,15 +300,15 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
     if (saves && !is_equal && !may_save(bytes_max)) return false;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
-    // If one of the next two steps failed after save(), each retry would save again.
+    // If one of the next steps failed after save(), each retry would save again.
     if (!*viewed && view.is_open()) TANIST_TRY(view.keep());  // the mark needs a connection
     // Another database lay here, whose mode says nothing about this one.
     for (const char* end : {"", "-wal", "-shm"}) {
         if (known_.life != packed.life && !is_equal && path_exists(path_ + end))
             TANIST_TRY(make_private(path_ + end));
     }
-    if (saves && !is_equal)
-        TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
+    const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, differing.size()));
+    if (saves && !is_equal) TANIST_TRY(save(view, room));
     // The close of the view's connection changes the stamp, too.
     const bool renews_stamp = view.is_kept() && TANIST_TRY(stamp_of(path_)) == view.place().stamp;
     known_.life = packed.life;
@@ -330,9 +330,10 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     return true;
 }
 
-Status FileCopy::save(FileView& view, const std::string& folder) {
+Status FileCopy::save(FileView& view, uint64_t room_after) {
+    const std::string folder = doubted_ ? layout_.diverged_files() : layout_.removed();
     const std::string path = TANIST_TRY(dated_path(folder, name_));
-    TANIST_TRY(check_room("saving " + path_, view.bytes(), layout_.directory));
+    TANIST_TRY(check_room("saving " + path_, view.bytes() + room_after, layout_.directory));
     PageList all;
     add_range(all, 0, view.pages());
     TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
@@ -423,7 +424,8 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
         known_.place.stamp = stamp;
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
-    TANIST_TRY(check_room_for_commit(path_, packed, pages.size()));
+    const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, pages.size()));
+    TANIST_TRY(check_room(path_, room, directory_of(path_)));
     PackedPages source(pack, packed, std::move(pages));
     TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, Synchronous::off, Nanos(0)));
     known_.tag = packed.tag;

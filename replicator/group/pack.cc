@@ -372,9 +372,11 @@ Result<uint32_t> Pack::last_stored_page(const PackedFile& file) {
                            {key_of(file.id, 1), key_of(file.id, UINT32_MAX)})));
 }
 
-Result<uint64_t> Pack::unused_bytes() {
-    const int64_t pages = TANIST_TRY(integer("PRAGMA freelist_count"));
-    return static_cast<uint64_t>(pages * TANIST_TRY(integer("PRAGMA page_size")));
+Result<Pack::Space> Pack::space() {
+    const uint64_t page_bytes = TANIST_TRY(integer("PRAGMA page_size"));
+    const uint64_t bytes = TANIST_TRY(integer("PRAGMA page_count")) * page_bytes;
+    const uint64_t unused = TANIST_TRY(integer("PRAGMA freelist_count")) * page_bytes;
+    return Space{unused, bytes - std::min(bytes, TANIST_TRY(stat_path(handle_->path())).bytes)};
 }
 
 Result<int64_t> Pack::last_change() { return integer("SELECT max(number) FROM changes"); }

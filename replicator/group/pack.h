@@ -107,7 +107,11 @@ class Pack {
     Result<int64_t> count_changes(const std::string& name);  // of those that are kept
     Result<int64_t> last_change();
     Result<uint32_t> last_stored_page(const PackedFile& file);  // staged ones count; 0: none
-    Result<uint64_t> unused_bytes();  // of the free pages, which a write takes first
+    struct Space {
+        uint64_t unused_bytes;     // of the free pages, which a write takes first
+        uint64_t unwritten_bytes;  // by which the next checkpoint makes the file longer
+    };
+    Result<Space> space();
     // The oldest changes are forgotten, so the first number may be higher than `number` + 1.
     Result<std::vector<Change>> changes_after(int64_t number);
 

@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
-constexpr uint64_t kGrowthSpareMax = 64u << 20;
+constexpr uint64_t kGrowthSpareMax = 40u << 20;  // the log's next segment, and the pack's WAL
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -131,7 +131,8 @@ bool PackJob::is_long() const {
     return (suspects_.size() - compared_) * file_.page_bytes > kStepBytes;
 }
 
-Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string& folder) const {
+Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string& folder,
+                             uint64_t& refused_bytes) const {
     const auto bytes_after = [&](uint32_t pgno) {
         return uint64_t{view.pages() - std::min(pgno, view.pages())} * file_.page_bytes;
     };
@@ -141,12 +142,18 @@ Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string
     if (growth <= kStepBytes && staged == 0) return ok_status();
     const uint64_t unstored = bytes_after(TANIST_TRY(pack.last_stored_page(file_)));
     const uint64_t left = std::max(std::min(growth, unstored), staged);
-    const uint64_t reused = std::min(left, TANIST_TRY(pack.unused_bytes()));
-    const uint64_t most = staged != 0 ? suspects_.size() * file_.page_bytes : growth;
-    // The log and the pack's WAL may take half of the spare. The other half is for the log's next
-    // segment. The difference also keeps a job that was refused from beginning again at once.
-    const uint64_t spare = std::min(most, kGrowthSpareMax) / (has_stored_ ? 2 : 1);
-    return check_room("replicating " + name_, left - reused + spare, folder);
+    const auto [unused, unwritten] = TANIST_TRY(pack.space());
+    // The log may lack the pages of the pack's WAL, too.
+    const uint64_t owed =
+        left - std::min(left, unused) + unwritten + std::min(unwritten, kGrowthSpareMax);
+    // Each byte also passes the pack's WAL and the log, and does so again if tidy() deletes it.
+    const uint64_t bytes = std::max({growth, changed_.size() * file_.page_bytes, refused_bytes});
+    const uint64_t spare = std::min(3 * bytes, kGrowthSpareMax);
+    // If the same room let a refused job begin again, it could ship its pages without end.
+    const uint64_t margin = refused_bytes != 0 && !has_stored_ ? spare / 2 : 0;
+    Status fits = check_room("replicating " + name_, owed + spare + margin, folder);
+    if (!fits) refused_bytes = bytes;
+    return fits;
 }
 
 Status PackJob::compare(Pack& pack, FileView& view) {

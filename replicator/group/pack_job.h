@@ -32,8 +32,10 @@ class PackJob {
         if (is_new_ && unfinished.page_bytes == file_.page_bytes) file_.id = unfinished.id;
     }
     // Call before each step. no_space: the pages that this job stores would fill the disk of
-    // `folder`, on which the other databases commit.
-    Status check_growth(Pack& pack, const FileView& view, const std::string& folder) const;
+    // `folder`, on which the other databases commit. A refusal sets `refused_bytes`; pass that
+    // value to the file's next jobs, until one ends.
+    Status check_growth(Pack& pack, const FileView& view, const std::string& folder,
+                        uint64_t& refused_bytes) const;
     // True: the pack has the view's state. After an overdue read of the view the job may go on.
     Result<bool> step(Pack& pack, FileView& view);
     // After a promotion, an unchanged file may need a WAL that the pack does not know. The loss of

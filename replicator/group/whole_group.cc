@@ -53,13 +53,13 @@ Result<KnownFile> pack_file(const Layout& layout, Pack& pack, FileView& view,
     TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
-    for (;;) {
+    for (uint64_t refused_bytes = 0;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());
             TANIST_TRY(pack.begin_write());
             committed = boot_now();
         }
-        TANIST_TRY(job.check_growth(pack, view, layout.root()));
+        TANIST_TRY(job.check_growth(pack, view, layout.root(), refused_bytes));
         if (TANIST_TRY(job.step(pack, view)))
             return KnownFile{job.file().tag, view.place(), *marked, job.file().life,
                              job.file().change};

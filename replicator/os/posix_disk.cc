@@ -100,6 +100,7 @@ std::string file_size_advice() {
 }
 
 Status check_room(const std::string& work, uint64_t bytes, const std::string& folder) {
+    if (bytes == 0) return ok_status();
     struct statvfs disk {};
     const bool has_size = ::statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks != 0;
     if (!has_size || uint64_t{disk.f_bavail} * disk.f_frsize >= bytes) return ok_status();

@@ -62,7 +62,7 @@ def a_waiting_commit_of_several_steps_passes_many_large_files(lab):
 
 @case
 def an_asynchronous_commit_of_several_steps_passes_many_large_files(lab):
-    narrow_group(lab, rate=8e6), os.mkdir('new'), [create(f'new/{number}.db', megabytes=8) for number in range(40)]
+    narrow_group(lab, rate=1e9), os.mkdir('new'), [create(f'new/{number}.db', megabytes=8) for number in range(40)]
     [os.rename(f'new/{number}.db', f'a/{number}.db') for number in range(40)], eventually(lambda: logged(lab, 'a') > 2)
     run('a/s.db', 'BEGIN; INSERT INTO ballast VALUES(randomblob(1200000)); INSERT INTO t VALUES(1); COMMIT'), shows('b/s.db', 1)
     assert glob.glob('b/*.db') == ['b/s.db']
@@ -88,7 +88,32 @@ def leave_free(node, megabytes):
 def a_rewritten_file_that_does_not_fit_leaves_the_disk_to_the_others(lab):
     lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), create('a/x.db', megabytes=40), lab.cluster(), create('a/new', 7, megabytes=40)
     leave_free('a', 5), os.rename('a/new', 'a/x.db'), eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db'))
-    insert(lab.waiting('a/s.db'), 1), resize('a', '400m'), shows('b/x.db', 7)
+    insert(lab.waiting('a/s.db'), 1)
+    assert 'replicating x.db needs' in str(lab.tanist('switchover', 'a', '--to', 'b'))
+    resize('a', '400m'), shows('b/x.db', 7)
+
+
+@case
+def a_short_commit_to_a_large_file_needs_little_room(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/x.db', megabytes=40), lab.cluster(), lab.stop('a'), leave_free('a', 35)
+    run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000) WHERE rowid < 4; INSERT INTO t VALUES(7)'), lab.start('a'), shows('b/x.db', 7)
+
+
+@case
+def a_file_without_room_holds_no_deletion_back(lab):
+    lab.small_disk('a'), resize('a', '300m'), narrow_group(lab, rate=8e6), create('a/large', megabytes=40), os.rename('a/large', 'a/x.db')
+    eventually(lambda: logged(lab, 'a') > 10), leave_free('a', 30), eventually(lambda: 'needs' in problem_of(lab, 'x.db'))
+    os.remove('a/s.db'), eventually(lambda: not os.path.exists('b/s.db'))
+
+
+@case
+def a_file_that_lacks_the_room_to_catch_up_is_not_saved_at_each_try(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/x.db', megabytes=5), lab.cluster(ack='durable:1')
+    lab.program('a/x.db', 'PRAGMA wal_autocheckpoint=0; INSERT INTO t VALUES(1); INSERT INTO ballast VALUES(randomblob(30e6))')
+    lab.kill('a'), lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove('a/x.db-wal'), os.remove('a/x.db-shm')
+    leave_free('a', 62), lab.start('a'), eventually(lambda: 'make room' in problem_of(lab, 'x.db'))
+    assert not lab.saved('a')
+    resize('a', '400m'), shows('a/x.db', 1)
 
 
 @case
