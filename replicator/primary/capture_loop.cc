@@ -394,8 +394,8 @@ bool CaptureLoop::poll() {
     } else {
         problem = progress.error().message;
     }
-    capture_fails_ =
-        !progress && (progress.error().code == Errc::io || progress.error().code == Errc::no_space);
+    lacks_room_ = !progress && progress.error().code == Errc::no_space;
+    capture_fails_ = lacks_room_ || (!progress && progress.error().code == Errc::io);
     set_failing();
     if (auto maintained = capturer_->maintain_wal(); !maintained && problem.empty())
         problem = maintained.error().message;

@@ -237,6 +237,7 @@ class CaptureLoop {
     Nanos sync_took_{0};        // duration of the last sync
     std::string problem_;
     bool capture_fails_ = false;
+    bool lacks_room_ = false;  // capture fails for a full disk
     bool sync_fails_ = false;
     LogSyncer syncer_;
     std::thread thread_;

@@ -16,13 +16,14 @@ Status CaptureLoop::retain() {
     // On a full disk, commits wait for the room.
     const Instant until = capture_fails_ ? Instant{INT64_MAX} : boot_now() + kRetainLongest;
     log_.set_awaited(capture_fails_ ? Lsn(UINT64_MAX) : awaited);
-    TANIST_TRY(log_.retain(std::min(needed, floor), options_.settings.segment_bytes() * 4,
-                           Lsn(floor.value - 1), until));
-    if (log_.excess_end() >= floor) raise_wal_floor();
+    // Records that no copy needs only spare a later sync, so they give way to new ones.
+    const uint64_t keep_bytes = lacks_room_ ? 0 : options_.settings.segment_bytes() * 4;
+    TANIST_TRY(log_.retain(std::min(needed, floor), keep_bytes, Lsn(floor.value - 1), until));
+    if (log_.excess_end() >= floor || (lacks_room_ && needed > floor)) raise_wal_floor();
     return drop_damage(needed);
 }
 
-// Lets log_bytes_max drop records of the present WAL.
+// Lets retain() drop records of the present WAL.
 void CaptureLoop::raise_wal_floor() {
     const Lsn committed{control_->committed_lsn.load()};
     if (committed > wal_floor_.needed() && make_wal_durable() && sync_here())

@@ -1,4 +1,5 @@
 """Full disks and power cuts. These cases mount file systems, so they need root."""
+import sync_cases
 from groups import *
 
 WAITS = f"PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='{PATIENCE}s'; PRAGMA synchronous=OFF;"
@@ -24,6 +25,15 @@ def a_primary_with_a_full_disk_says_so_confirms_nothing_and_catches_up(lab):
         assert lab.must('status', 'a')['data_at_risk']['transactions'] > 0
     become_equal('a', 'b')
     eventually(lambda: not lab.must('status', 'a')['problem'])
+
+
+@case
+def a_log_on_a_full_disk_drops_the_records_that_no_replica_needs(lab):
+    lab.small_disk('a'), create('a/x.db', megabytes=1), sync_cases.set_up(lab), (db := lab.waiting('a/x.db', 'applied:1'))
+    rewrite = lambda times: [db.execute('UPDATE ballast SET b = randomblob(1000000)') for _ in range(times)]
+    rewrite(20), db.execute('PRAGMA wal_checkpoint(RESTART)').fetchall()
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - (10 << 20)), rewrite(40)
 
 
 @case
