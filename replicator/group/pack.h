@@ -73,6 +73,7 @@ class Pack {
     static Status create(const SqliteApi& api, const std::string& path);
     static Result<std::unique_ptr<Pack>> open(const SqliteApi& api, const std::string& path);
 
+    const std::string& path() const { return handle_->path(); }
     Status begin_read();  // version: the database is not a pack of this format
     Status begin_write();
     Status commit();

@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
-constexpr uint64_t kGrowthSpareMax = 40u << 20;  // the log's next segment, and the pack's WAL
+constexpr uint64_t kGrowthSpareMax = 32u << 20;  // the log's next segment, and the pack's WAL
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -131,29 +131,42 @@ bool PackJob::is_long() const {
     return (suspects_.size() - compared_) * file_.page_bytes > kStepBytes;
 }
 
-Status PackJob::check_growth(Pack& pack, const FileView& view, const std::string& folder,
-                             uint64_t& refused_bytes) const {
-    const auto bytes_after = [&](uint32_t pgno) {
-        return uint64_t{view.pages() - std::min(pgno, view.pages())} * file_.page_bytes;
-    };
-    const uint64_t growth = bytes_after(file_.pages);
-    // A staged page lies beside its former image. Only the comparison shows how many will follow.
-    const uint64_t staged = image_bytes() >= kStepBytes ? image_bytes() : 0;
-    if (growth <= kStepBytes && staged == 0) return ok_status();
-    const uint64_t unstored = bytes_after(TANIST_TRY(pack.last_stored_page(file_)));
-    const uint64_t left = std::max(std::min(growth, unstored), staged);
+// `pages`: all that this job stores. A staged page lies beside its former image.
+Status PackJob::check_room_for(Pack& pack, uint64_t pages, bool was_refused) const {
+    const uint64_t stored =
+        is_new_ ? TANIST_TRY(pack.last_stored_page(file_)) : changed_.size() - images_.size();
+    const uint64_t left = (pages - std::min(pages, stored)) * file_.page_bytes;
     const auto [unused, unwritten] = TANIST_TRY(pack.space());
     // The log may lack the pages of the pack's WAL, too.
     const uint64_t owed =
         left - std::min(left, unused) + unwritten + std::min(unwritten, kGrowthSpareMax);
-    // Each byte also passes the pack's WAL and the log, and does so again if tidy() deletes it.
-    const uint64_t bytes = std::max({growth, changed_.size() * file_.page_bytes, refused_bytes});
-    const uint64_t spare = std::min(3 * bytes, kGrowthSpareMax);
+    const uint64_t spare = std::min(2 * pages * file_.page_bytes, kGrowthSpareMax);
     // If the same room let a refused job begin again, it could ship its pages without end.
-    const uint64_t margin = refused_bytes != 0 && !has_stored_ ? spare / 2 : 0;
-    Status fits = check_room("replicating " + name_, owed + spare + margin, folder);
-    if (!fits) refused_bytes = bytes;
-    return fits;
+    const uint64_t margin = was_refused && !has_stored_ ? spare / 2 : 0;
+    return check_room("replicating " + name_, owed + spare + margin, directory_of(pack.path()));
+}
+
+// A job that is dropped halfway has taken room in vain. So if the room does not suffice for all
+// suspects, the job first counts those that differ. False: that has taken a step.
+Result<bool> PackJob::has_room(Pack& pack, FileView& view, uint64_t& refused_pages) {
+    const uint64_t growth = view.pages() - std::min(file_.pages, view.pages());
+    if (growth * file_.page_bytes <= kStepBytes && image_bytes() < kStepBytes) return true;
+    const uint64_t most = suspects_.size() - counted_equal_;
+    if (check_room_for(pack, most, refused_pages != 0)) return true;
+    const uint64_t least = counted_ == suspects_.size() ? most : std::max(growth, refused_pages);
+    if (Status fits = check_room_for(pack, least, refused_pages != 0); !fits) {
+        refused_pages = std::max<uint64_t>(least, 1);
+        return std::move(fits).error();
+    }
+    Bytes image(file_.page_bytes), packed(file_.page_bytes);
+    const size_t end = std::min(suspects_.size(), counted_ + kStepBytes / file_.page_bytes);
+    for (; counted_ < end; ++counted_) {
+        if (suspects_[counted_] > file_.pages) continue;
+        TANIST_TRY(view.read(suspects_[counted_], image));
+        TANIST_TRY(pack.read(file_, suspects_[counted_], packed));
+        counted_equal_ += image == packed;
+    }
+    return false;
 }
 
 Status PackJob::compare(Pack& pack, FileView& view) {
@@ -236,8 +249,9 @@ Status PackJob::stage(Pack& pack) {
 
 // Only a job that stages or shrinks the file waits for tidy(). The first would mix its pages with
 // an earlier job's. The second sets `merging`, which would publish those of a dropped job.
-Result<bool> PackJob::step(Pack& pack, FileView& view) {
+Result<bool> PackJob::step(Pack& pack, FileView& view, uint64_t& refused_pages) {
     ++steps_;
+    if (!TANIST_TRY(has_room(pack, view, refused_pages))) return false;
     const bool is_full = image_bytes() >= kStepBytes;
     const bool begins_merge = view.pages() < file_.pages && !file_.merging;
     if ((is_full || begins_merge) && TANIST_TRY(tidy(pack))) return false;

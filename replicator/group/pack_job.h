@@ -31,13 +31,10 @@ class PackJob {
     void reuse(const PackedFile& unfinished) {
         if (is_new_ && unfinished.page_bytes == file_.page_bytes) file_.id = unfinished.id;
     }
-    // Call before each step. no_space: the pages that this job stores would fill the disk of
-    // `folder`, on which the other databases commit. A refusal sets `refused_bytes`; pass that
-    // value to the file's next jobs, until one ends.
-    Status check_growth(Pack& pack, const FileView& view, const std::string& folder,
-                        uint64_t& refused_bytes) const;
     // True: the pack has the view's state. After an overdue read of the view the job may go on.
-    Result<bool> step(Pack& pack, FileView& view);
+    // no_space: a long job would fill the disk, on which the other databases commit. That sets
+    // `refused_pages`. Pass the value to the file's next jobs, until one has ended.
+    Result<bool> step(Pack& pack, FileView& view, uint64_t& refused_pages);
     // After a promotion, an unchanged file may need a WAL that the pack does not know. The loss of
     // that WAL would pass for a commit. Call after the last step.
     Status record_other_wal(Pack& pack, FileView& view);
@@ -79,6 +76,8 @@ class PackJob {
 
   private:
     Status check_content(Pack& pack, FileView& view, const KnownFile& known);
+    Status check_room_for(Pack& pack, uint64_t pages, bool was_refused) const;
+    Result<bool> has_room(Pack& pack, FileView& view, uint64_t& refused_pages);
     Status compare(Pack& pack, FileView& view);
     void keep(uint32_t pgno, ByteView base, const Bytes& image);
     Status compare_schemas(Pack& pack, FileView& view);
@@ -105,6 +104,7 @@ class PackJob {
     PageList suspects_;
     size_t steps_ = 0;
     size_t compared_ = 0;
+    size_t counted_ = 0, counted_equal_ = 0;  // of `suspects_`; see has_room()
     PageList changed_;
     LastChanges last_changes_;
     // The changed pages that are not stored yet, by number.

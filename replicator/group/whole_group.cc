@@ -48,19 +48,18 @@ Result<std::vector<std::string>> replicated_names(const SqliteApi& api, const La
     return names;
 }
 
-Result<KnownFile> pack_file(const Layout& layout, Pack& pack, FileView& view,
-                            const std::string& name, Instant& committed) {
+Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
+                            Instant& committed) {
     TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
-    for (uint64_t refused_bytes = 0;;) {
+    for (uint64_t refused_pages = 0;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());
             TANIST_TRY(pack.begin_write());
             committed = boot_now();
         }
-        TANIST_TRY(job.check_growth(pack, view, layout.root(), refused_bytes));
-        if (TANIST_TRY(job.step(pack, view)))
+        if (TANIST_TRY(job.step(pack, view, refused_pages)))
             return KnownFile{job.file().tag, view.place(), *marked, job.file().life,
                              job.file().change};
     }
@@ -84,7 +83,7 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         FileView view(api, layout.path_of(name));
         // The packer goes on trying, and reports the file.
         for (int polls = 0; polls < kFilePolls; ++polls, pause_for(kBetweenPolls)) {
-            const Result<KnownFile> known = pack_file(layout, pack, view, name, committed);
+            const Result<KnownFile> known = pack_file(pack, view, name, committed);
             if (pack.failed() || (!known && known.error().code == Errc::no_space))
                 return known.error();
             if (known) ledger.set(name, *known);

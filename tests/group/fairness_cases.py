@@ -89,7 +89,7 @@ def a_rewritten_file_that_does_not_fit_leaves_the_disk_to_the_others(lab):
     lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), create('a/x.db', megabytes=40), lab.cluster(), create('a/new', 7, megabytes=40)
     leave_free('a', 5), os.rename('a/new', 'a/x.db'), eventually(lambda: 'replicating x.db needs' in problem_of(lab, 'x.db'))
     insert(lab.waiting('a/s.db'), 1)
-    assert 'replicating x.db needs' in str(lab.tanist('switchover', 'a', '--to', 'b'))
+    assert logged(lab, 'a') == 0 and 'replicating x.db needs' in str(lab.tanist('switchover', 'a', '--to', 'b'))
     resize('a', '400m'), shows('b/x.db', 7)
 
 

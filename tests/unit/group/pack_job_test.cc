@@ -25,6 +25,7 @@ struct Packed {
     std::string path = dir.path("x.db");
     std::unique_ptr<Pack> pack;
     FileView view{linked_sqlite(), path};
+    uint64_t refused_pages = 0;
     uint64_t published = 0;  // hash of the state that the last complete job saw
 
     Packed() {
@@ -44,7 +45,7 @@ struct Packed {
     void run_job(size_t steps_max = SIZE_MAX) {
         REQUIRE(view.refresh().ok());
         PackJob job = PackJob::begin(*pack, view, "x.db", {}, {}).value();
-        while (!job.step(*pack, view).value()) {
+        while (!job.step(*pack, view, refused_pages).value()) {
             if (job.steps() == steps_max) return;
             REQUIRE(pack->fold(0, 100, {job.file().id}).ok());
         }
@@ -109,7 +110,7 @@ TEST_CASE_FIXTURE(Packed, "pack job: overdue reads leave out no page") {
     drop_from_cache(File::open_unchecked(path, File::Mode::read).value().fd(), 0, view.bytes());
     Worker worker;
     for (Result<bool> done = false; !done || !*done;) {
-        if (view.reader().begin_step(worker, Nanos(0))) done = job.step(*pack, view);
+        if (view.reader().begin_step(worker, Nanos(0))) done = job.step(*pack, view, refused_pages);
         REQUIRE((done.ok() || view.reader().overdue_since()));
     }
     view.reader().end_step();
