@@ -132,7 +132,9 @@ bool is_write_protected(const std::string& path) {
     const Result<FileStat> found = stat_path(path);
     if (found && (found->mode & 0222) == 0 && ::geteuid() != 0) return true;
     // EPERM: it is immutable. A read-only mount does not count, because others may lack it.
-    return ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) != 0 && errno == EPERM;
+    // A connection that was open before can still commit to its WAL.
+    return ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) != 0 && errno == EPERM &&
+           !path_exists(path + "-wal");
 }
 
 void let_owner_write(const std::string& path) {

@@ -188,6 +188,16 @@ def a_fence_passes_over_an_immutable_file_and_a_name_without_room_for_a_wal(lab)
         assert is_read_only('a/s.db') and 'may still write' not in lab.problems('a')
 
 
+@case
+def a_fence_does_not_pass_over_an_immutable_file_that_is_open(lab):
+    create('a/x.db'), lab.cluster()
+    with stock('a/x.db') as db:
+        insert(db, 1), shows('b/x.db', 1)
+        with immutable('a/x.db'):
+            lab.tanist('fence', 'a')
+            assert 'may still write' in lab.problems('a') or failure(db, 'INSERT INTO t VALUES(2)')
+
+
 def pauses_in_sync_of(lab, name):
     """New daemons hang in each sync of that file while the link `hang` exists."""
     os.symlink(name, 'hang')
