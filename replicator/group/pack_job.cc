@@ -15,7 +15,6 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
-constexpr uint64_t kGrowthSpareMax = 32u << 20;  // the log's next segment, and the pack's WAL
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -139,8 +138,8 @@ Status PackJob::check_room_for(Pack& pack, uint64_t pages, bool was_refused) con
     const auto [unused, unwritten] = TANIST_TRY(pack.space());
     // The log may lack the pages of the pack's WAL, too.
     const uint64_t owed =
-        left - std::min(left, unused) + unwritten + std::min(unwritten, kGrowthSpareMax);
-    const uint64_t spare = std::min(2 * pages * file_.page_bytes, kGrowthSpareMax);
+        left - std::min(left, unused) + unwritten + std::min(unwritten, spare_bytes_max_);
+    const uint64_t spare = std::min(2 * pages * file_.page_bytes, spare_bytes_max_);
     // If the same room let a refused job begin again, it could ship its pages without end.
     const uint64_t margin = was_refused && !has_stored_ ? spare / 2 : 0;
     return check_room("replicating " + name_, owed + spare + margin, directory_of(pack.path()));

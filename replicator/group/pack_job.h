@@ -48,6 +48,7 @@ class PackJob {
     // The file lacks a packed change, although a checkpoint explains its stamp.
     bool is_overwritten() const { return is_overwritten_; }
     const LastChanges& last_changes() const { return last_changes_; }  // after the last step
+    void spare_no_room() { spare_bytes_max_ = 0; }  // for a new pack, which has no log yet
     void take_for_other() { is_other_ = true; }
     void take_for_awaited() { is_awaited_ = true; }  // replicas may confirm the view's commits
     bool is_new() const { return is_new_; }
@@ -111,6 +112,7 @@ class PackJob {
     std::vector<std::pair<uint32_t, Bytes>> images_;
     std::vector<std::pair<uint32_t, Bytes>> patches_;
     size_t patch_bytes_ = 0;
+    uint64_t spare_bytes_max_ = 32u << 20;  // for the log's next segment, and the pack's WAL
 };
 
 }  // namespace tanist

@@ -53,6 +53,7 @@ Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
     TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
+    job.spare_no_room();
     for (uint64_t refused_pages = 0;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());
