@@ -146,15 +146,17 @@ Status PackJob::check_room_for(Pack& pack, uint64_t pages, bool was_refused) con
 }
 
 // A job that is dropped halfway has taken room in vain. So if the room does not suffice for all
-// suspects, the job first counts those that differ. False: that has taken a step.
+// suspects, the job first counts the pages that differ. False: the count took this step.
 Result<bool> PackJob::has_room(Pack& pack, FileView& view, uint64_t& refused_pages) {
     const uint64_t growth = view.pages() - std::min(file_.pages, view.pages());
     if (growth * file_.page_bytes <= kStepBytes && image_bytes() < kStepBytes) return true;
     const uint64_t most = suspects_.size() - counted_equal_;
-    if (check_room_for(pack, most, refused_pages != 0)) return true;
+    const Status fits_all = check_room_for(pack, most, refused_pages != 0);
+    if (fits_all) return true;
+    if (fits_all.error().code != Errc::no_space) return fits_all.error();
     const uint64_t least = counted_ == suspects_.size() ? most : std::max(growth, refused_pages);
     if (Status fits = check_room_for(pack, least, refused_pages != 0); !fits) {
-        refused_pages = std::max<uint64_t>(least, 1);
+        if (fits.error().code == Errc::no_space) refused_pages = std::max<uint64_t>(least, 1);
         return std::move(fits).error();
     }
     Bytes image(file_.page_bytes), packed(file_.page_bytes);
