@@ -119,7 +119,7 @@ Status check_differences(const Layout& layout, const Control& control, const Mem
             "resync; if it is this node, mend any disk problem in its status, and remove " +
             layout.verified());
     }
-    // An operator who has found the damaged side removes one of the two files.
+    // When the damaged side is known, the operator removes `differs` or `verified`.
     if (!may_choose || !path_exists(layout.differs()) || verified.is_null()) return ok_status();
     return refused(target.name +
                    " may have the pages of this node, which may be damaged; first check both, as "

@@ -5,7 +5,7 @@
 namespace tanist {
 namespace {
 
-// A queue that others fill shrinks the window, too. So the bound is as loose as a session bears.
+// Other traffic shrinks the window, too. So this bound is nearly the timeout of a session.
 constexpr Nanos kAllowedWithoutLease = 2s;
 static_assert(kAllowedWithoutLease + limits::kHeartbeatIdleEvery < limits::kPeerSilentAfter);
 
