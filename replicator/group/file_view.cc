@@ -92,7 +92,6 @@ Status FileView::refresh() {
     place_ = {};
     place_.stamp = *stamp;
     place_.seen = boot_now();
-    frames_.clear();
     file_was_read_ = is_written_ = false;
     const LockKind users = lock_on(file_, kDatabaseLocks);
     is_exclusive_ = users == LockKind::exclusive;
@@ -105,7 +104,7 @@ Status FileView::refresh() {
     if (is_open_) TANIST_TRY(read_wal_state());
     if (place_.wal.max_frame == 0) TANIST_TRY(read_file_state(users));
     place_.in_rollback_mode = !is_wal_mode_;
-    indexed_after_ = place_.wal.max_frame;
+    if (indexed_.wal != place_.wal) indexed_ = {place_.wal, place_.wal.max_frame, {}};
     if (place_.wal.max_frame != 0) TANIST_TRY(leave_out_unused_pages());
     const Result<FileStamp> after = stamp_of(path_);
     if (!after || after->inode != stamp->inode) return changed();
@@ -241,19 +240,20 @@ bool FileView::has_blocking_checkpoint() const {
 // -- reading it
 
 Status FileView::index_after(uint32_t frame) {
-    std::vector<uint32_t> pgnos;
-    while (indexed_after_ > frame) {
+    if (indexed_.after <= frame) return ok_status();
+    std::vector<uint32_t> pgnos(indexed_.after - frame);
+    for (uint32_t last = indexed_.after, count = 0; last > frame; last -= count) {
         // The first region's head takes the place of some page numbers.
         const uint32_t slots =
-            (indexed_after_ - 1 + kFramesPerRegion - kFramesInFirstRegion) % kFramesPerRegion + 1;
-        pgnos.resize(std::min(slots, indexed_after_ - frame));
-        const uint64_t at =
-            region_of_frame(indexed_after_) * kWalIndexRegionBytes + 4 * (slots - pgnos.size());
-        const MutableBytes bytes(reinterpret_cast<uint8_t*>(pgnos.data()), 4 * pgnos.size());
-        if (auto read = index_.read_exactly_at(at, bytes); !read) return why_unread(read.error());
-        for (size_t i = pgnos.size(); i-- > 0;) frames_.try_emplace(pgnos[i], indexed_after_--);
+            (last - 1 + kFramesPerRegion - kFramesInFirstRegion) % kFramesPerRegion + 1;
+        count = std::min(slots, last - frame);
+        const uint64_t at = region_of_frame(last) * kWalIndexRegionBytes + 4 * (slots - count);
+        const MutableBytes out(reinterpret_cast<uint8_t*>(&pgnos[last - count - frame]), 4 * count);
+        if (auto read = index_.read_exactly_at(at, out); !read) return why_unread(read.error());
     }
-    return frames_.contains(0) ? changed() : ok_status();
+    if (std::ranges::count(pgnos, 0u) != 0) return changed();
+    indexed_.frames.add_earlier(indexed_.after = frame, pgnos);
+    return ok_status();
 }
 
 std::optional<WalFrameHeader> FileView::frame_header(uint32_t frame) const {
@@ -353,7 +353,8 @@ Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) 
     // After a recovery, frames that were written back count again. A restored file may lack them.
     const uint32_t after = grew && place_.backfilled >= known.backfilled ? known.wal.max_frame : 0;
     TANIST_TRY(index_after(after));
-    for (const auto& [pgno, frame] : frames_) {
+    pages.reserve(pages.size() + indexed_.frames.by_page().size());
+    for (const auto& [pgno, frame] : indexed_.frames.by_page()) {
         if (frame > after) pages.push_back(pgno);
     }
     normalize(pages, pages_);
@@ -362,16 +363,14 @@ Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) 
 
 Result<bool> FileView::needs_wal_beyond_page_1() {
     TANIST_TRY(index_after(place_.backfilled));
-    return std::ranges::any_of(
-        frames_, [&](const auto& one) { return one.first != 1 && one.second > place_.backfilled; });
+    const auto is_needed = [&](auto one) { return one.pgno != 1 && one.frame > place_.backfilled; };
+    return std::ranges::any_of(indexed_.frames.by_page(), is_needed);
 }
 
 Status FileView::read_after(uint32_t frame, uint32_t pgno, MutableBytes image) {
-    if (!frames_.contains(pgno)) TANIST_TRY(index_after(0));
-    if (const auto found = frames_.find(pgno); found != frames_.end() && found->second > frame) {
-        const uint64_t at = wal_frame_offset(found->second, page_bytes_) + kWalFrameHeaderBytes;
-        return read_wal(at, image);
-    }
+    if (frame_of(pgno) == 0) TANIST_TRY(index_after(0));
+    if (const uint32_t found = frame_of(pgno); found > frame)
+        return read_wal(wal_frame_offset(found, page_bytes_) + kWalFrameHeaderBytes, image);
     std::ranges::fill(image.subspan(TANIST_TRY(read_in_file(pgno, image))), 0);
     return ok_status();
 }

@@ -15,7 +15,6 @@
 
 #include <memory>
 #include <optional>
-#include <unordered_map>
 
 #include "replicator/base/instant.h"
 #include "replicator/group/directory.h"
@@ -91,9 +90,8 @@ class FileView {
     // Like SQLite, this ignores the frames that were written back.
     // Page 1 is that of a writable database in WAL mode, whatever the file says.
     Status read(uint32_t pgno, MutableBytes image);
-    // After a read of this page: whether read_stored() takes it from the WAL.
-    bool was_read_from_wal(uint32_t pgno) const { return frames_.contains(pgno); }
-    uint32_t frame_of(uint32_t pgno) const { return frames_.at(pgno); }  // if was_read_from_wal()
+    // After a read of this page: the frame that read_stored() takes. 0: it takes the file's page.
+    uint32_t frame_of(uint32_t pgno) const { return indexed_.frames.frame_of(pgno); }
     // Also takes a frame that was written back. Page 1 keeps its versions.
     Status read_stored(uint32_t pgno, MutableBytes image) { return read_after(0, pgno, image); }
     // Ignores the WAL. Returns the number of bytes that the file has.
@@ -193,8 +191,11 @@ class FileView {
     bool is_written_ = false;
     bool is_exclusive_ = false;
     bool file_was_read_ = false;
-    uint32_t indexed_after_ = 0;                     // `frames_` covers the frames after this one
-    std::unordered_map<uint32_t, uint32_t> frames_;  // the newest frame of each page
+    struct {
+        WalIndexHeader wal;
+        uint32_t after = 0;  // `frames` covers the later frames of that state
+        NewestFrames frames;
+    } indexed_;
 };
 
 }  // namespace tanist

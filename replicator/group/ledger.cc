@@ -35,9 +35,9 @@ void for_each_field(Known& known, Visit visit) {
 // `image` is from view.read(), which changes page 1 and ignores the frames that were written back.
 // A recovery would bring such a frame back.
 Result<bool> is_stored_in(FileView& view, uint32_t pgno, MutableBytes image) {
-    if (pgno == 1 || view.was_read_from_wal(pgno)) TANIST_TRY(view.read_stored(pgno, image));
+    if (pgno == 1 || view.frame_of(pgno) != 0) TANIST_TRY(view.read_stored(pgno, image));
     const PageOrigin origin{.pgno = pgno,
-                            .frame = view.was_read_from_wal(pgno) ? view.frame_of(pgno) : 0,
+                            .frame = view.frame_of(pgno),
                             .backfilled = view.place().backfilled,
                             .file_bytes = view.place().stamp.bytes};
     return is_page_stored(origin, image,

@@ -194,7 +194,7 @@ Status PackJob::compare(Pack& pack, FileView& view) {
             // A WAL that has only grown has a later frame of every page that SQLite has changed.
             const bool grew = view.place().wal.max_frame != 0 && continues_wal(file_, view.place());
             const uint32_t packed_frames = grew ? static_cast<uint32_t>(file_.wal_end) : 0;
-            if (!view.was_read_from_wal(pgno) || view.frame_of(pgno) <= packed_frames) {
+            if (view.frame_of(pgno) <= packed_frames) {
                 is_other_ |= is_touched_;
                 differs_beneath_wal_ |= grew;
             }

@@ -1,6 +1,9 @@
 #include "replicator/sqlite/wal_index.h"
 
+#include <algorithm>
+#include <array>
 #include <bit>
+#include <numeric>
 
 namespace tanist {
 namespace {
@@ -195,6 +198,30 @@ bool append_frame_page(volatile void* region, uint32_t frame, Pgno pgno) {
 
 void clear_backfill_attempted(volatile void* region0) {
     store_word(region0, kBackfillAttemptedAt, 0);
+}
+
+// A group's other databases wait for this call, and one commit may have millions of frames. A radix
+// sort needs less time and memory than a hash table, and keeps each page's newest frame first.
+void NewestFrames::add_earlier(uint32_t frame, std::span<const uint32_t> pgnos) {
+    entries_.reserve(entries_.size() + pgnos.size());
+    for (auto i = static_cast<uint32_t>(pgnos.size()); i > 0; --i)
+        entries_.push_back({pgnos[i - 1], frame + i});
+    uint32_t used_bits = 0;
+    for (const Entry& entry : entries_) used_bits |= entry.pgno;
+    std::vector<Entry> sorted(entries_.size());
+    for (int shift = 0; uint64_t{used_bits} >> shift != 0; shift += 8) {
+        std::array<uint32_t, 256> next{};
+        for (const Entry& entry : entries_) ++next[entry.pgno >> shift & 0xff];
+        std::exclusive_scan(next.begin(), next.end(), next.begin(), 0u);
+        for (const Entry& entry : entries_) sorted[next[entry.pgno >> shift & 0xff]++] = entry;
+        entries_.swap(sorted);
+    }
+    entries_.erase(std::ranges::unique(entries_, {}, &Entry::pgno).begin(), entries_.end());
+}
+
+uint32_t NewestFrames::frame_of(uint32_t pgno) const {
+    const auto found = std::ranges::lower_bound(entries_, pgno, {}, &Entry::pgno);
+    return found != entries_.end() && found->pgno == pgno ? found->frame : 0;
 }
 
 }  // namespace tanist

@@ -12,6 +12,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
+#include <vector>
 
 #include "replicator/base/ids.h"
 #include "replicator/sqlite/wal_format.h"
@@ -86,5 +88,22 @@ Pgno frame_page(const volatile void* region, uint32_t frame);
 // killed writer left. False: the hash table has more entries than frames, so the memory is damaged.
 // Requires: the WRITE lock; frames are entered in order from max_frame + 1.
 bool append_frame_page(volatile void* region, uint32_t frame, Pgno pgno);
+
+// The newest frame of each page, for a reader that does not map the wal-index.
+class NewestFrames {
+  public:
+    struct Entry {
+        uint32_t pgno;
+        uint32_t frame;
+    };
+    // `pgnos`: the pages of the frames after `frame`. Requires: all frames that were added before
+    // are later ones.
+    void add_earlier(uint32_t frame, std::span<const uint32_t> pgnos);
+    uint32_t frame_of(uint32_t pgno) const;  // 0: none
+    const std::vector<Entry>& by_page() const { return entries_; }
+
+  private:
+    std::vector<Entry> entries_;
+};
 
 }  // namespace tanist

@@ -123,3 +123,14 @@ TEST_CASE("wal_index: entering a frame wipes what a dead writer left after it") 
     CHECK(frame_page(index.memory(), 11) == Pgno(7));
     CHECK(frame_page(index.memory(), 12) == Pgno(0));
 }
+
+TEST_CASE("wal_index: each page keeps its newest frame, whatever its number") {
+    NewestFrames frames;
+    frames.add_earlier(3, std::vector<uint32_t>{UINT32_MAX, 256, 1, 256});
+    frames.add_earlier(0, std::vector<uint32_t>{65536, 1, 65536});
+    std::vector<uint32_t> found;
+    for (const auto& [pgno, frame] : frames.by_page()) found.insert(found.end(), {pgno, frame});
+    CHECK(found == std::vector<uint32_t>{1, 6, 256, 7, 65536, 3, UINT32_MAX, 4});
+    CHECK(frames.frame_of(65536) == 3);
+    CHECK(frames.frame_of(2) == 0);
+}
