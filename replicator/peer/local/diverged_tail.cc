@@ -20,6 +20,7 @@ namespace {
 
 constexpr size_t kCopyBytes = 1u << 20;
 constexpr size_t kFactsBytesMax = 4096;
+constexpr uint64_t kTailSegmentBytes = 1u << 20;  // most tails are short, and room may be scarce
 constexpr uint64_t kContextSegmentBytes = 64u << 10;  // a segment grows to fit its first record
 
 Status copy_record(LogReader& from, const RecordHeader& record, Log& to) {
@@ -229,6 +230,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     TANIST_TRY(make_directory(layout.diverged()));
     TANIST_TRY(make_directory(directory));
     auto wanted = TANIST_TRY(log_options(layout, settings));
+    wanted.segment_bytes = std::min(wanted.segment_bytes, kTailSegmentBytes);
     auto copy = TANIST_TRY(Log::open(directory + "/log", log.group(), wanted));
     if (!saved_before) TANIST_TRY(write_tail(api, layout, log, tail, *copy));
     const std::unique_ptr<LogReader> reader = copy->reader();
