@@ -132,6 +132,12 @@ Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string
     return std::unique_ptr<Pack>(new Pack(api, std::move(handle), file.id()));
 }
 
+Result<std::unique_ptr<Pack>> Pack::open_to_read(const SqliteApi& api, const std::string& path) {
+    auto pack = open(api, path);
+    if (pack) TANIST_TRY((*pack)->begin_read());
+    return pack;
+}
+
 // A view or trigger of another node's choice must never run here.
 Status Pack::check_schema() {
     std::string schema;

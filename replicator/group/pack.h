@@ -72,6 +72,9 @@ class Pack {
 
     static Status create(const SqliteApi& api, const std::string& path);
     static Result<std::unique_ptr<Pack>> open(const SqliteApi& api, const std::string& path);
+    // Includes begin_read().
+    static Result<std::unique_ptr<Pack>> open_to_read(const SqliteApi& api,
+                                                      const std::string& path);
 
     const std::string& path() const { return handle_->path(); }
     Status begin_read();  // version: the database is not a pack of this format

@@ -1,9 +1,9 @@
 // The packer's steps for one file. advance() may erase its Work, but not if it fails.
 #include <algorithm>
 
+#include "replicator/group/diverged/diverged_files.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/packer.h"
-#include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
@@ -40,8 +40,7 @@ Instant next_poll(Instant since) {
 // the pack's commits lack the state `tag` under this name.
 Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::string& name,
                      int64_t tag, const std::string& path) {
-    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
-    TANIST_TRY(pack->begin_read());
+    const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     const std::optional<PackedFile> packed = TANIST_TRY(pack->find(name));
     if (!packed || packed->tag != tag) return int64_t{0};
     // The other databases commit on this disk meanwhile, and the pack's WAL cannot restart.

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/background_pause.h"
-#include "replicator/group/whole_group.h"
+#include "replicator/group/diverged/diverged_files.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"

@@ -1,7 +1,6 @@
 #include "replicator/group/whole_group.h"
 
 #include <algorithm>
-#include <filesystem>
 
 #include "replicator/base/text/printable.h"
 #include "replicator/config/state/moves.h"
@@ -27,20 +26,14 @@ bool may_pass_soon(const Error& error) {
     return error.code == Errc::busy || error.code == Errc::refused;
 }
 
-Result<std::unique_ptr<Pack>> open_to_read(const SqliteApi& api, const std::string& path) {
-    auto pack = Pack::open(api, path);
-    if (pack) TANIST_TRY((*pack)->begin_read());
-    return pack;
-}
-
 Result<Patterns> patterns_in(const SqliteApi& api, const std::string& pack) {
-    const auto opened = open_to_read(api, pack);
+    const auto opened = Pack::open_to_read(api, pack);
     return opened ? (*opened)->patterns() : opened.error();
 }
 
 // If the pack is lost, the replicas still have its databases.
 Result<std::vector<std::string>> replicated_names(const SqliteApi& api, const Layout& layout) {
-    if (path_exists(layout.db)) return TANIST_TRY(open_to_read(api, layout.db))->names();
+    if (path_exists(layout.db)) return TANIST_TRY(Pack::open_to_read(api, layout.db))->names();
     const Ledger ledger(layout);
     TANIST_TRY(ledger.loaded());
     std::vector<std::string> names;
@@ -145,39 +138,6 @@ Status extract_named(Pack& pack, const std::string& name, const Extraction& how)
     const auto packed = TANIST_TRY(pack.find(name));
     if (!packed) return invalid("the group has no database " + name + " at that position");
     return extract(pack, *packed, how);
-}
-
-// The files enter the folder above `unfinished` when all of them are durable.
-Status save_files(const Layout& layout, Pack& pack, uint64_t transactions,
-                  const std::string& unfinished) {
-    const auto names = TANIST_TRY(pack.names_changed_by(transactions));
-    const auto deleted = TANIST_TRY(pack.names_deleted_by(transactions));
-    if (names.empty() && deleted.empty()) return ok_status();
-    const std::string folder = directory_of(unfinished);
-    TANIST_TRY(make_directory(directory_of(folder)));
-    NameSet tags;
-    uint64_t bytes = 0;
-    for (const std::string& name : names) {
-        const PackedFile packed = TANIST_TRY(pack.find(name)).value_or(PackedFile{});
-        bytes += uint64_t{packed.pages} * packed.page_bytes;
-        tags.insert(std::to_string(packed.tag));
-    }
-    TANIST_TRY(check_room("saving the changed databases", bytes, layout.directory));
-    for (const std::string& name : names) {
-        const std::string path = TANIST_TRY(dated_path(unfinished, name));
-        TANIST_TRY(extract_named(pack, name, {path}));
-    }
-    for (const std::string& name : deleted) {
-        const std::string path = TANIST_TRY(dated_path(unfinished, name));
-        TANIST_TRY(File::open(path, File::Mode::create_new));
-    }
-    TANIST_TRY(sync_file_system(unfinished));
-    const std::vector<std::string> files = TANIST_TRY(list_directory(unfinished));
-    for (const std::string& file : files)
-        TANIST_TRY(rename_path(unfinished + "/" + file, folder + "/" + file));
-    TANIST_TRY(sync_directory(folder));
-    static_cast<void>(write_names(layout.saved_tags(), tags));  // it only spares second copies
-    return ok_status();
 }
 
 // The pages in which one file has differed from the pack at every look.
@@ -310,7 +270,7 @@ Status check_pack(const SqliteApi& api, const std::string& path) {
     if (real_path(path) != path ||
         (found && (!is_trusted_user(found->owner) || (found->mode & 077) != 0)))
         TANIST_TRY(make_private(path));
-    const auto opened = open_to_read(api, path);
+    const auto opened = Pack::open_to_read(api, path);
     if (opened) return ok_status();
     const bool is_empty = is_missing_or_empty(path);
     if (!is_empty && !is_damage(opened.error())) return opened.error();
@@ -376,7 +336,7 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
 }
 
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name) {
-    const auto pack = open_to_read(api, layout.db);
+    const auto pack = Pack::open_to_read(api, layout.db);
     const auto packed = TANIST_TRY(pack ? (*pack)->find(name) : pack.error());
     if (!packed) return Error{Errc::not_found, "the group has no such database, or not yet"};
     if (packed->pages != 0) {
@@ -446,7 +406,7 @@ Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout)
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory,
                                              const std::string& only) {
-    const auto opened = TANIST_TRY(open_to_read(api, pack));
+    const auto opened = TANIST_TRY(Pack::open_to_read(api, pack));
     const auto names = only.empty() ? opened->names() : std::vector{only};
     if (!names) return names;
     for (const std::string& name : *names) {
@@ -480,42 +440,9 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     return write_names(layout.directories(), TANIST_TRY(identify_directories(layout, *patterns)));
 }
 
-Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions,
-                          const CopyComplete& copy_complete) {
-    const std::string copy = layout.directory + "/complete-pack";
-    const std::string unfinished = layout.diverged_files() + "/.unfinished";
-    const auto save = [&]() -> Status {
-        const bool is_copied = TANIST_TRY(copy_complete(copy));
-        const auto pack = TANIST_TRY(open_to_read(api, is_copied ? copy : layout.db));
-        return save_files(layout, *pack, transactions, unfinished);
-    };
-    // A failed attempt is repeated, so it must leave no copy behind.
-    const auto clean = [&] {
-        std::error_code ignored;
-        for (const std::string& path : {unfinished, copy, copy + "-wal", copy + "-shm"})
-            std::filesystem::remove_all(path, ignored);
-    };
-    clean();
-    const Status saved = save();
-    clean();
-    return saved;
-}
-
-Status doubt_files(const Layout& layout) {
-    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
-    return write_names(layout.doubted(), {names.begin(), names.end()});
-}
-
-Result<NameSet> read_doubted(const Layout& layout) {
-    const Result<NameSet> names = read_whole_names(layout.doubted(), "remove it");
-    if (names || names.error().code != Errc::corrupt) return names;
-    TANIST_TRY(doubt_files(layout));
-    return read_names(layout.doubted());
-}
-
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only) {
-    const auto pack = TANIST_TRY(open_to_read(api, layout.db));
+    const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     std::map<std::string, Difference> open;
     for (const auto& names : {pack->names(), list_files(layout, "", {}, only)}) {
         if (!names) return names.error();
@@ -545,7 +472,7 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
 }
 
 bool lacks_packed_wal(const SqliteApi& api, const Layout& layout, const std::string& name) {
-    const auto pack = open_to_read(api, layout.db);
+    const auto pack = Pack::open_to_read(api, layout.db);
     if (!pack) return false;
     const auto packed = (*pack)->find(name);
     std::optional<UsersOfRemovedWals> users;
@@ -584,7 +511,7 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
             if (!packed) late[name] = packed.error().message;
         }
     }
-    const auto pack = TANIST_TRY(open_to_read(api, layout.db));
+    const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     std::vector<std::string> packed = TANIST_TRY(pack->names());
     std::erase_if(packed, is_other);
     for (const std::string& name : packed) {

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <map>
 
 #include "replicator/base/instant.h"
@@ -51,17 +50,6 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
 // patterns and the databases. A second try leaves the databases to the packer, as a promotion does.
 // make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
-// Copies at least the databases that the last `transactions` of the log have changed to
-// Layout::diverged_files(). An empty file stands for a deleted one. If the pack lacks some
-// transactions, `copy_complete` writes a complete pack to a path, and returns true.
-using CopyComplete = std::function<Result<bool>(const std::string& path)>;
-Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions,
-                          const CopyComplete& copy_complete);
-// For a replica that has lost its pack: the unpacker saves each database whose state the next pack
-// does not know.
-Status doubt_files(const Layout& layout);
-// Layout::doubted(). If that file is damaged, every database is doubted.
-Result<NameSet> read_doubted(const Layout& layout);
 
 // Compares the files of this machine with its pack, while both may change. `only`: as above.
 struct FilesCompared {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "replicator/apply/wal_writer.h"
-#include "replicator/group/whole_group.h"
+#include "replicator/group/diverged/diverged_files.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"

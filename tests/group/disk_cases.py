@@ -207,8 +207,9 @@ def a_log_that_cannot_grow_leaves_the_free_space_to_the_databases(lab):
     become_equal('a', 'b')
 
 
-@case
-def a_full_disk_gets_no_second_copy_of_a_diverged_database(lab):
+@contextlib.contextmanager
+def diverged_without_room(lab):
+    """The former primary a returns, and has no room for a copy of tall.db."""
     lab.small_disk('a'), create('a/small.db'), create('a/tall.db', megabytes=20)
     lab.cluster(), lab.kill('b')
     for name in 'small', 'tall':
@@ -216,9 +217,38 @@ def a_full_disk_gets_no_second_copy_of_a_diverged_database(lab):
     lab.must('backup', 'a', 'packed'), lab.kill('a'), lab.start('b'), lab.fail_over()
     with full_disk('a'):
         os.truncate('a/filler', os.path.getsize('a/filler') - (19 << 20)), lab.start('a')
-        eventually(lambda: open('a.log').read().count('diverged commits are not saved') >= 2)
-    eventually(lambda: values('a/tall.db') == [])
+        yield
+
+
+@case
+def a_former_primary_follows_while_one_diverged_database_waits_for_room(lab):
+    with diverged_without_room(lab):
+        eventually(lambda: 'saving' in str(lab.databases('a')['problems']))
+        lab.kill('a'), lab.start('a'), insert(lab.waiting('b/small.db', 'applied:1'), 2)
+        assert (values('a/small.db'), values('a/tall.db'), lab.saved('a')) == ([2], [1], [[1]])
+    shows('a/tall.db')
+    assert lab.saved('a') == [[1], [1]] and not removed('a')
+
+
+@case
+def a_diverged_database_that_waits_for_room_is_saved_after_a_promotion(lab):
+    with diverged_without_room(lab):
+        eventually(lambda: 'saving' in str(lab.databases('a')['problems'])), lab.fail_over('b', 'a')
+        assert values('a/tall.db') == [1]
+    shows('a/tall.db')
     assert lab.saved('a') == [[1], [1]]
+
+
+@case
+def a_replica_keeps_its_pack_while_no_file_has_a_diverged_commit(lab):
+    lab.small_disk('c'), create('a/small.db'), create('a/tall.db', megabytes=20), lab.cluster('abc'), lab.kill('b')
+    with lab.write_lock('c/tall.db'), full_disk('c'):
+        os.truncate('c/filler', os.path.getsize('c/filler') - (19 << 20))
+        insert(lab.waiting('a/tall.db'), 1), insert(lab.waiting('a/small.db', 'applied:1'), 1), lab.kill('a', 'c'), lab.start('b')
+        lab.must('promote', 'b', '--yes', '--force', '--accept-loss', '--degrade', '--assert-fenced', 'a'), lab.start('c')
+        eventually(lambda: open('c.log').read().count('saving the changed databases needs') >= 2)
+    shows('c/small.db')
+    assert lab.saved('c') == [[1], [1]]
 
 
 def verify_after_damage(lab, offset, content):

@@ -2,6 +2,7 @@
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
+#include "replicator/group/diverged/diverged_files.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/node/role/role_change.h"
 #include "replicator/os/notes.h"
@@ -51,10 +52,11 @@ Status RoleChange::save_tail(const Divergence& found) {
     const bool cuts = found.proved && found.common != LogPoint{};
     const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
     if (site_.layout.is_group() && !has_files) TANIST_TRY(doubt_files(site_.layout));
+    const auto copy_complete = [&](const std::string& path) {
+        return copy_at_log_end(site_.api, site_.layout, *log, path);
+    };
     const auto save_files = [&](uint64_t transactions) {
-        return save_changed_files(site_.api, site_.layout, transactions, [&](const auto& path) {
-            return copy_at_log_end(site_.api, site_.layout, *log, path);
-        });
+        return save_changed_files(site_.api, site_.layout, {transactions, copy_complete, cuts});
     };
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
     if (has_files && !cuts) TANIST_TRY(save_files(INT64_MAX));

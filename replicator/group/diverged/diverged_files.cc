@@ -1,0 +1,126 @@
+#include "replicator/group/diverged/diverged_files.h"
+
+#include <filesystem>
+
+#include "replicator/group/file_copy.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/os/disk.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint64_t kSyncSpareBytes = 32u << 20;  // for the new log, and the pages of a short sync
+
+using PackedFiles = std::map<std::string, PackedFile>;
+
+Status check_room_for(const Layout& layout, const PackedFiles& files, uint64_t spare = 0) {
+    uint64_t bytes = spare;
+    for (const auto& [name, packed] : files) bytes += uint64_t{packed.pages} * packed.page_bytes;
+    return check_room("saving the changed databases", bytes, layout.directory);
+}
+
+// A file without the mark may still change.
+Result<bool> is_equal(FileView& view, Pack& pack, const PackedFile& packed,
+                      const KnownFile& known) {
+    TANIST_TRY(view.refresh());
+    if (view.page_bytes() != packed.page_bytes || view.pages() != packed.pages) return false;
+    if (!TANIST_TRY(view.is_marked())) return false;
+    const bool was_written = known.place.stamp != view.place().stamp;
+    const PageList suspects = TANIST_TRY(
+        suspect_pages(view, pack, packed, was_written ? KnownFile{} : known, packed.pages));
+    return TANIST_TRY(differing_pages(view, pack, packed, suspects)).empty();
+}
+
+// The unpacker saves each of these files when it has room, and the other databases follow
+// meanwhile. Returns the files whose state only the pack has.
+Result<PackedFiles> doubt_equal_files(const SqliteApi& api, const Layout& layout, Pack& pack,
+                                      const PackedFiles& files) {
+    const Ledger ledger(layout);
+    NameSet doubted = TANIST_TRY(read_doubted(layout));
+    PackedFiles rest;
+    for (const auto& [name, packed] : files) {
+        FileView view(api, layout.path_of(name));
+        if (const Result<bool> equal = is_equal(view, pack, packed, ledger.get(name));
+            equal && *equal)
+            doubted.insert(name);
+        else
+            rest.emplace(name, packed);
+    }
+    TANIST_TRY(check_room_for(layout, rest));
+    // After the sync, no pack can repair these files.
+    for (const auto& [name, packed] : files) {
+        if (!rest.contains(name)) TANIST_TRY(sync_database(layout.path_of(name)));
+    }
+    TANIST_TRY(write_names(layout.doubted(), doubted));
+    return rest;
+}
+
+// The files enter the folder above `unfinished` when all of them are durable.
+Status save_files(const Layout& layout, Pack& pack, const PackedFiles& files,
+                  const std::vector<std::string>& deleted, const std::string& unfinished) {
+    if (files.empty() && deleted.empty()) return ok_status();
+    const std::string folder = directory_of(unfinished);
+    TANIST_TRY(make_directory(directory_of(folder)));
+    TANIST_TRY(check_room_for(layout, files));
+    NameSet tags;
+    for (const auto& [name, packed] : files) {
+        const std::string path = TANIST_TRY(dated_path(unfinished, name));
+        TANIST_TRY(extract(pack, packed, {path}));
+        tags.insert(std::to_string(packed.tag));
+    }
+    for (const std::string& name : deleted) {
+        const std::string path = TANIST_TRY(dated_path(unfinished, name));
+        TANIST_TRY(File::open(path, File::Mode::create_new));
+    }
+    TANIST_TRY(sync_file_system(unfinished));
+    const std::vector<std::string> copies = TANIST_TRY(list_directory(unfinished));
+    for (const std::string& copy : copies)
+        TANIST_TRY(rename_path(unfinished + "/" + copy, folder + "/" + copy));
+    TANIST_TRY(sync_directory(folder));
+    static_cast<void>(write_names(layout.saved_tags(), tags));  // it only spares second copies
+    return ok_status();
+}
+
+}  // namespace
+
+Status save_changed_files(const SqliteApi& api, const Layout& layout,
+                          const DivergedPack& diverged) {
+    const std::string copy = layout.directory + "/complete-pack";
+    const std::string unfinished = layout.diverged_files() + "/.unfinished";
+    const auto save = [&]() -> Status {
+        const bool is_copied = TANIST_TRY(diverged.copy_complete(copy));
+        const auto pack = TANIST_TRY(Pack::open_to_read(api, is_copied ? copy : layout.db));
+        const auto names = TANIST_TRY(pack->names_changed_by(diverged.transactions));
+        const auto deleted = TANIST_TRY(pack->names_deleted_by(diverged.transactions));
+        PackedFiles files;
+        for (const std::string& name : names)
+            files[name] = TANIST_TRY(pack->find(name)).value_or(PackedFile{});
+        if (diverged.is_cut && !is_copied && !check_room_for(layout, files, kSyncSpareBytes))
+            files = TANIST_TRY(doubt_equal_files(api, layout, *pack, files));
+        return save_files(layout, *pack, files, deleted, unfinished);
+    };
+    // A failed attempt is repeated, so it must leave no copy behind.
+    const auto clean = [&] {
+        std::error_code ignored;
+        for (const std::string& path : {unfinished, copy, copy + "-wal", copy + "-shm"})
+            std::filesystem::remove_all(path, ignored);
+    };
+    clean();
+    const Status saved = save();
+    clean();
+    return saved;
+}
+
+Status doubt_files(const Layout& layout) {
+    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    return write_names(layout.doubted(), {names.begin(), names.end()});
+}
+
+Result<NameSet> read_doubted(const Layout& layout) {
+    const Result<NameSet> names = read_whole_names(layout.doubted(), "remove it");
+    if (names || names.error().code != Errc::corrupt) return names;
+    TANIST_TRY(doubt_files(layout));
+    return read_names(layout.doubted());
+}
+
+}  // namespace tanist
