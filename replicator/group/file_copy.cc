@@ -1,8 +1,8 @@
 #include "replicator/group/file_copy.h"
 
 #include <algorithm>
-
 #include <filesystem>
+
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
@@ -21,7 +21,6 @@ constexpr uint32_t kWriteBackFrames = 8;
 constexpr Nanos kWriteBackAgainAfter = std::chrono::seconds(1);
 constexpr Nanos kCopyPatience = 500ms;  // SQLite's readers open a file for writing, too
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
-constexpr size_t kExtractBytes = 1u << 20;
 constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
 constexpr uint32_t kWholeWriteBytesMax = 4096;  // no kill divides a write within one page of memory
 
@@ -85,11 +84,6 @@ Error written_by_other(const std::string& path) {
     return {Errc::busy, path + " is written by another program; end that program"};
 }
 
-Status write_again(const std::string& path) {
-    File file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
-    return file.write_again(UINT64_MAX);
-}
-
 Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& packed) {
     const auto present = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
     const auto next = [&](uint32_t pgno, MutableBytes out) { return pack.read(packed, pgno, out); };
@@ -108,55 +102,7 @@ Result<uint64_t> room_to_commit(const std::string& path, const PackedFile& packe
     return needs - std::min(needs, has);
 }
 
-Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
-    const size_t page_bytes = packed.page_bytes;
-    Bytes images;
-    for (uint32_t done = 0; done < packed.pages;) {
-        const uint64_t offset = done * page_bytes;
-        images.resize(std::min(kExtractBytes, (packed.pages - done) * page_bytes));
-        for (size_t at = 0; at < images.size(); at += page_bytes)
-            TANIST_TRY(pack.read(packed, ++done, MutableBytes(images).subspan(at, page_bytes)));
-        if (offset == 0) {
-            if (!std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), images.begin()))
-                return invalid(not_a_database(file.path()));
-            (marked ? set_replica_page_1 : set_primary_page_1)(images);
-        }
-        TANIST_TRY(file.write_at(offset, images));
-    }
-    return ok_status();
-}
-
 }  // namespace
-
-Status extract(Pack& pack, const PackedFile& packed, const Extraction& how) {
-    return write_new_file(how.path, how.synced, [&](File& file) {
-        return fill_from_pack(pack, packed, how.marked, file);
-    });
-}
-
-// A reader's close may move pages from the WAL into the file, but not the other way.
-Status sync_database(const std::string& path) {
-    for (const char* suffix : {"-wal", ""}) {
-        auto file = File::open_unchecked(path + suffix, File::Mode::read);
-        if (!file && file.error().code == Errc::not_found) continue;
-        Status synced = file ? file->sync_data() : file.error();
-        if (synced) continue;
-        // The kernel takes the pages for written now, so the next sync would prove nothing.
-        static_cast<void>(write_again(path + suffix));
-        return synced;
-    }
-    return ok_status();
-}
-
-// A new connection would begin a second WAL, and the readers' last close would write the first one
-// over it. A program that is just opening the file looks the same for a moment.
-Status refuse_readers_of_lost_wal(const std::string& path) {
-    if (path_exists(path + "-wal")) return ok_status();
-    const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    if (!file && may_be_transient(file.error())) return file.error();
-    if (!file || lock_on(*file, kDatabaseLocks) != LockKind::shared) return ok_status();
-    return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
-}
 
 FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,
                    KnownFile known, bool doubted)

@@ -8,23 +8,10 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/group/ledger.h"
 #include "replicator/group/saved_copies.h"
+#include "replicator/group/whole_file.h"
 #include "replicator/sqlite/overwrite_watch.h"
 
 namespace tanist {
-
-// write_new_file() for a file of the pack.
-struct Extraction {
-    std::string path;
-    bool marked = false;
-    bool synced = false;
-};
-Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
-// Syncs a database that nobody writes, and its WAL. Either may be absent. After a failure the
-// kernel may have dropped pages, so call Ledger::distrust() and compare the file before the next
-// sync.
-Status sync_database(const std::string& path);
-// busy: the database is open and has no -wal. Requires: this process has no connection to it.
-Status refuse_readers_of_lost_wal(const std::string& path);
 
 class FileCopy {
   public:

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "replicator/group/file_copy.h"
+#include "replicator/group/whole_file.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"

@@ -62,14 +62,14 @@
 //   ledger        which state of the pack each file had     group/ledger.h
 //   unpacked      the files that count for max_lag          shm/group/unpacked_files.h
 //   problems      the files that are not up to date         group/ledger.h
-//   follows       the pack is the truth, not the files      group/unpacker.h
-//   doubted       replica: files that must be saved first   group/unpacker.h
+//   follows       the pack is the truth, not the files      group/unpacker/
+//   doubted       replica: files that must be saved first   group/unpacker/
 //   saved-tags    the states last saved as diverged         group/ledger.h
-//   differing     files that a replica found to differ      group/unpacker.h
+//   differing     files that a replica found to differ      group/unpacker/
 //   comparing     the files that are still to compare       group/comparison/
-//   behind        primary: files that still follow the pack group/unpacker.h
-//   directories   primary: the identity of each directory   group/packer.h
-//   unsaved       primary: lost states that await a copy    group/packer.h
+//   behind        primary: files that still follow the pack group/unpacker/
+//   directories   primary: the identity of each directory   group/packer/
+//   unsaved       primary: lost states that await a copy    group/packer/
 //   restoring     restore_if_missing has not ended          group/whole_group.h
 //   move.lock     flock: the move that is running           group/move.cc
 //   moves         moves that have not ended                 config/state/moves.h

@@ -4,7 +4,7 @@
 #include <atomic>
 
 #include "replicator/config/commit_settings.h"
-#include "replicator/group/packer.h"
+#include "replicator/group/packer/packer.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"

@@ -1,5 +1,5 @@
 // The verifier's regular work: the passes of pages/verify_schedule.h.
-#include "replicator/group/packer.h"
+#include "replicator/group/packer/packer.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/verifier.h"
 #include "replicator/status/differences.h"

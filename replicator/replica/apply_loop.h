@@ -9,7 +9,7 @@
 #include "replicator/apply/applier.h"
 #include "replicator/base/bad_blocks.h"
 #include "replicator/base/rate_limit.h"
-#include "replicator/group/unpacker.h"
+#include "replicator/group/unpacker/unpacker.h"
 #include "replicator/os/full_disk_pause.h"
 #include "replicator/process/progress.h"
 #include "replicator/replica/apply_delay.h"

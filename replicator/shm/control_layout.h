@@ -206,7 +206,7 @@ struct ControlLateFiles {
     std::atomic<uint64_t> names_hash;  // the names count only if they have it
 };
 
-// Only for a group. See pack_request.h and group/packer.h.
+// Only for a group. See pack_request.h and group/packer/.
 struct ControlGroup {
     static constexpr uint32_t kAnswers = 256;
     alignas(64) std::atomic<uint32_t> writers_wait;  // 1 while the engine drains the databases

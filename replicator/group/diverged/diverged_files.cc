@@ -2,7 +2,9 @@
 
 #include <filesystem>
 
-#include "replicator/group/file_copy.h"
+#include "replicator/group/ledger.h"
+#include "replicator/group/saved_copies.h"
+#include "replicator/group/whole_file.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/disk.h"
 

@@ -1,4 +1,4 @@
-#include "replicator/group/step_window.h"
+#include "replicator/group/packer/step_window.h"
 
 #include <doctest/doctest.h>
 

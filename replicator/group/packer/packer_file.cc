@@ -3,7 +3,7 @@
 
 #include "replicator/group/diverged/diverged_files.h"
 #include "replicator/group/file_copy.h"
-#include "replicator/group/packer.h"
+#include "replicator/group/packer/packer.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"

@@ -1,4 +1,4 @@
-#include "replicator/group/unpacker.h"
+#include "replicator/group/unpacker/unpacker.h"
 
 #include <algorithm>
 

@@ -5,7 +5,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/diverged/diverged_files.h"
-#include "replicator/group/packer.h"
+#include "replicator/group/packer/packer.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"

@@ -1,3 +1,5 @@
+// This folder has the unpacker, which runs on a group's replica.
+//
 // On a group's replica the pack is the truth, and the unpacker makes the files equal to it. The
 // apply thread calls it after each commit to the pack. A file stays open only while it changes.
 //

@@ -1,4 +1,6 @@
-// On a group's primary the files are the truth, and the packer makes the pack equal to them. It
+// This folder has the packer, which runs on a group's primary.
+//
+// There the files are the truth, and the packer makes the pack equal to them. It
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
@@ -16,7 +18,7 @@
 
 #include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/pack_job.h"
-#include "replicator/group/step_window.h"
+#include "replicator/group/packer/step_window.h"
 #include "replicator/group/threads/worker.h"
 #include "replicator/shm/pack_request.h"
 #include "replicator/sqlite/foreign_writers.h"

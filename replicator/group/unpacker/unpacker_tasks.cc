@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "replicator/group/unpacker.h"
+#include "replicator/group/unpacker/unpacker.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
 

@@ -1,9 +1,10 @@
 // The packer's rounds. packer_names.cc finds the files, and packer_file.cc has the steps for one.
-#include "replicator/group/packer.h"
+// packer_gate.cc stops the writers for a switchover or a fence.
+#include "replicator/group/packer/packer.h"
 
 #include <algorithm>
 
-#include "replicator/group/unpacker.h"
+#include "replicator/group/unpacker/unpacker.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -20,12 +21,10 @@ constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kExtendsUntil = 40ms;    // after a round's start
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kOverdueAfter = 200ms;
-constexpr Nanos kHangStopsDrainAfter = 1s;
 constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
-constexpr size_t kClosedFilesHeld = 200;
 constexpr const char* kSaveByHand =
     "a database has lost commits, so run tanist backup on a replica, and remove that file";
 
@@ -456,145 +455,6 @@ void Packer::answer() {
     }
     ledger_.set_problem(".group", ok_status());
     if (lsn && is_synced && !tickets.empty()) answer_requests(control_, tickets, *lsn);
-}
-
-Status Packer::flush(Nanos patience) {
-    const Instant give_up = boot_now() + patience;
-    const auto lock = enter();
-    if (!leads_.load() || gate_ == Gate::closed || draining_) return ok_status();
-    listen();
-    // A commit that was under way at the last look becomes visible without an event.
-    for (const auto& [name, work] : work_) {
-        if (!work.changed) touch(name);
-    }
-    Instant began = boot_now();
-    const auto is_late = [&](const auto& one) {
-        const Work& work = one.second;
-        if (behind_.contains(one.first)) return false;
-        // A problem is shown until the file is packed, although its cause may be gone.
-        const bool fails = work.failing_since.ns != 0 && !work.job;
-        return (work.changed || work.job) && work.pending_since <= began &&
-               !(fails && ledger_.problems().contains(one.first));
-    };
-    for (;; pause_for(std::min<Nanos>(until_due(), 1ms)), listen()) {
-        const bool finds_files = !backlog_.empty() || boot_now() >= scan_due_;
-        long_steps_.hurry(boot_now());
-        round();
-        if (finds_files) began = boot_now();
-        if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written"};
-        const auto late = std::ranges::find_if(work_, is_late);
-        if (late == work_.end() && backlog_.empty()) break;
-        if (boot_now() < give_up) continue;
-        return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
-                                     " is still being written or read"};
-    }
-    for (const auto& [name, work] : work_) {
-        if (work.pending_since.ns != 0 && work.failing_since.ns != 0 && !behind_.contains(name))
-            return work.failure;
-    }
-    return ok_status();
-}
-
-// The operator may have removed the cause a moment ago.
-Status Packer::may_drain() {
-    const auto lock = enter();
-    // A drain may need such a file, and writers would wait meanwhile.
-    if (const Status read = check_reads(kHangStopsDrainAfter); !read)
-        return refused(read.error().message);
-    if (!leads_.load() || refuse_unpacked_commits()) return ok_status();
-    scan_due_ = {};
-    for (auto& [name, work] : work_) touch(name);
-    round();
-    return refuse_unpacked_commits();
-}
-
-// A writer reads `writers_wait` under its WRITE lock. So every writer that has not seen the word
-// has a wal-index by now, and has finished when the packer holds that lock.
-Status Packer::drain(Nanos patience) {
-    const Instant give_up = boot_now() + patience;
-    const auto lock = enter();
-    control_->group.writers_wait.store(1);
-    draining_ = true;
-    if (!leads_.load()) return ok_status();
-    std::vector<std::string> open;
-    for (const std::string& directory : watch_.patterns().directories()) {
-        if (!watch_.list(directory, "-shm", open)) scan_due_ = {};
-    }
-    if (!is_writable()) scan_due_ = {};
-    for (const std::string& name : open) touch(name);
-    // Only a lock stops a program without the extension. It will most likely write these files.
-    std::multimap<int64_t, const std::string*> newest;
-    for (const auto& [name, known] : ledger_.files()) {
-        newest.emplace(known.place.stamp.modified_ns, &name);
-        if (newest.size() > kClosedFilesHeld) newest.erase(newest.begin());
-    }
-    for (const auto& [modified, name] : newest) touch(*name);
-    // An earlier failure excuses no file.
-    for (auto& [name, work] : work_) touch(name).failing_since = {};
-    const auto holds_up = [this](const auto& one) {
-        const Work& work = one.second;
-        const bool is_damaged = work.failure.code == Errc::invalid ||
-                                work.failure.code == Errc::corrupt ||
-                                (work.failure.code == Errc::io && ledger_.get(one.first).tag == 0);
-        if (behind_.contains(one.first)) return false;
-        return work.job || (work.changed && !(work.failing_since.ns != 0 && is_damaged));
-    };
-    for (listen();; pause_for(std::min<Nanos>(until_due(), 1ms))) {
-        long_steps_.hurry(boot_now());
-        round();
-        if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written; see: tanist status"};
-        const auto late = std::ranges::find_if(work_, holds_up);
-        if (!listen() && late == work_.end() && backlog_.empty() && scan_due_.ns != 0)
-            return refuse_unpacked_commits();
-        if (boot_now() < give_up) continue;
-        if (late != work_.end() && late->second.failing_since.ns != 0 && !late->second.job)
-            return Error{Errc::busy, late->second.failure.message};
-        return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
-                                     " is still being written or read; try again"};
-    }
-}
-
-void Packer::resume() {
-    const auto lock = enter();
-    draining_ = false;
-    for (auto& [name, work] : work_) touch(name).view.release();
-    control_->group.writers_wait.store(0);
-    wake_.signal();
-}
-
-Status Packer::set_writable(bool writable) {
-    const auto lock = enter();
-    if (!writable && gate_ == Gate::packing) return ok_status();
-    // A fence repeats this call while a file is locked. The jobs of other files must go on then.
-    const bool is_repeated = !writable && gate_ == Gate::marking && !draining_;
-    if (writable || gate_ == Gate::open) gate_ = writable ? Gate::open : Gate::marking;
-    // The files that a drain holds get their marks before their writers go on.
-    for (auto& [name, work] : work_) {
-        if (draining_ && !writable) static_cast<void>(set_mark(name, work.view, true));
-    }
-    if (!is_repeated) {
-        not_before_ = {};
-        clear_work();
-        pack_.reset();  // a connection that has seen the pack's own mark never writes again
-    }
-    wake_.signal();
-    if (leads_.load()) TANIST_TRY(mark_all());
-    if (gate_ == Gate::marking) gate_ = Gate::packing;
-    return ok_status();
-}
-
-// As in a switchover, a damaged file does not count. The status reports that file.
-Status Packer::close_gate(Nanos patience) {
-    if (Status packed = flush(patience); !packed && packed.error().code == Errc::busy)
-        return packed;
-    const auto lock = enter();
-    if (gate_ != Gate::closed) TANIST_TRY(refuse_unpacked_commits());
-    gate_ = Gate::closed;
-    clear_work();
-    pack_.reset();
-    scan_due_ = {};
-    wake_.signal();
-    return ok_status();
 }
 
 }  // namespace tanist
