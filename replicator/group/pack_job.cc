@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "replicator/group/whole_file.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
@@ -15,6 +16,8 @@ namespace {
 constexpr size_t kStepBytes = 1u << 20;
 // Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
 constexpr size_t kPatchCostBytes = 64;
+constexpr int kRecountFactor = 10;  // a file without room gets a tenth of the time
+constexpr Nanos kRecountAfterMost = 600s;
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -147,16 +150,22 @@ Status PackJob::check_room_for(Pack& pack, uint64_t pages, bool was_refused) con
 
 // A job that is dropped halfway has taken room in vain. So if the room does not suffice for all
 // suspects, the job first counts the pages that differ. False: the count took this step.
-Result<bool> PackJob::has_room(Pack& pack, FileView& view, uint64_t& refused_pages) {
+Result<bool> PackJob::has_room(Pack& pack, FileView& view, RoomRefusal& refusal) {
     const uint64_t growth = view.pages() - std::min(file_.pages, view.pages());
     if (growth * file_.page_bytes <= kStepBytes && image_bytes() < kStepBytes) return true;
     const uint64_t most = suspects_.size() - counted_equal_;
-    const Status fits_all = check_room_for(pack, most, refused_pages != 0);
+    const Status fits_all = check_room_for(pack, most, refusal.pages != 0);
     if (fits_all) return true;
     if (fits_all.error().code != Errc::no_space) return fits_all.error();
-    const uint64_t least = counted_ == suspects_.size() ? most : std::max(growth, refused_pages);
-    if (Status fits = check_room_for(pack, least, refused_pages != 0); !fits) {
-        if (fits.error().code == Errc::no_space) refused_pages = std::max<uint64_t>(least, 1);
+    const FilePlace& place = view.place();
+    const uint64_t known = refusal.counts_for(place) ? refusal.pages : 0;
+    const uint64_t least = counted_ == suspects_.size() ? most : std::max(growth, known);
+    if (Status fits = check_room_for(pack, least, refusal.pages != 0); !fits) {
+        const Instant now = boot_now();
+        if (fits.error().code == Errc::no_space && (known == 0 || least != known)) {
+            const Nanos pause = std::min(kRecountFactor * (now - place.seen), kRecountAfterMost);
+            refusal = {std::max<uint64_t>(least, 1), place, now + pause};
+        }
         return std::move(fits).error();
     }
     Bytes image(file_.page_bytes), packed(file_.page_bytes);
@@ -250,13 +259,16 @@ Status PackJob::stage(Pack& pack) {
 
 // Only a job that stages or shrinks the file waits for tidy(). The first would mix its pages with
 // an earlier job's. The second sets `merging`, which would publish those of a dropped job.
-Result<bool> PackJob::step(Pack& pack, FileView& view, uint64_t& refused_pages) {
+Result<bool> PackJob::step(Pack& pack, FileView& view, RoomRefusal& refusal) {
     ++steps_;
-    if (!TANIST_TRY(has_room(pack, view, refused_pages))) return false;
+    if (!TANIST_TRY(has_room(pack, view, refusal))) return false;
     const bool is_full = image_bytes() >= kStepBytes;
     const bool begins_merge = view.pages() < file_.pages && !file_.merging;
     if ((is_full || begins_merge) && TANIST_TRY(tidy(pack))) return false;
-    if (is_full) TANIST_TRY(stage(pack));
+    if (is_full) {
+        TANIST_TRY(stage(pack));
+        refusal = {};
+    }
     TANIST_TRY(compare(pack, view));
     if (is_unwritten_ && !changed_.empty() && !is_damaged_) {
         is_damaged_ = is_other_ = true;
@@ -266,6 +278,7 @@ Result<bool> PackJob::step(Pack& pack, FileView& view, uint64_t& refused_pages) 
     TANIST_TRY(compare_schemas(pack, view));
     if (!changed_.empty() || file_.pages != view.pages() || is_damaged_)
         TANIST_TRY(publish(pack, view));
+    refusal = {};
     return true;
 }
 

@@ -20,6 +20,16 @@ struct Suspects {
 bool is_only_wal_removed(const PackedFile& packed, const std::string& path,
                          std::optional<UsersOfRemovedWals>& users);
 
+// A long job has found no room. Until a later one has stored pages, it asks for more.
+struct RoomRefusal {
+    uint64_t pages = 0;  // at least so many differed at `place`; 0: no job was refused
+    FilePlace place;
+    Instant counts_until;  // even for another place, because a count may read the whole file
+    bool counts_for(const FilePlace& now) const {
+        return now.seen < counts_until || (now.stamp == place.stamp && now.wal == place.wal);
+    }
+};
+
 class PackJob {
   public:
     // Requires: view.refresh() has succeeded, and the view stays at that state until the last step.
@@ -33,8 +43,8 @@ class PackJob {
     }
     // True: the pack has the view's state. After an overdue read of the view the job may go on.
     // no_space: a long job would fill the disk, on which the other databases commit. That sets
-    // `refused_pages`. Pass the value to the file's next jobs, until one has ended.
-    Result<bool> step(Pack& pack, FileView& view, uint64_t& refused_pages);
+    // `refusal`. Pass it to the file's next jobs, which clear it.
+    Result<bool> step(Pack& pack, FileView& view, RoomRefusal& refusal);
     // After a promotion, an unchanged file may need a WAL that the pack does not know. The loss of
     // that WAL would pass for a commit. Call after the last step.
     Status record_other_wal(Pack& pack, FileView& view);
@@ -78,7 +88,7 @@ class PackJob {
   private:
     Status check_content(Pack& pack, FileView& view, const KnownFile& known);
     Status check_room_for(Pack& pack, uint64_t pages, bool was_refused) const;
-    Result<bool> has_room(Pack& pack, FileView& view, uint64_t& refused_pages);
+    Result<bool> has_room(Pack& pack, FileView& view, RoomRefusal& refusal);
     Status compare(Pack& pack, FileView& view);
     void keep(uint32_t pgno, ByteView base, const Bytes& image);
     Status compare_schemas(Pack& pack, FileView& view);

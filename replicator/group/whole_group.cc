@@ -47,13 +47,13 @@ Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
     job.spare_no_room();
-    for (uint64_t refused_pages = 0;;) {
+    for (RoomRefusal refusal;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());
             TANIST_TRY(pack.begin_write());
             committed = boot_now();
         }
-        if (TANIST_TRY(job.step(pack, view, refused_pages)))
+        if (TANIST_TRY(job.step(pack, view, refusal)))
             return KnownFile{job.file().tag, view.place(), *marked, job.file().life,
                              job.file().change};
     }

@@ -100,6 +100,22 @@ def a_short_commit_to_a_large_file_needs_little_room(lab):
 
 
 @case
+def a_file_without_room_goes_on_when_its_change_has_become_small(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/x.db', megabytes=40), shutil.copy('a/x.db', 'a/good'), lab.cluster()
+    run('a/good', 'UPDATE ballast SET b = randomblob(1000000) WHERE rowid < 4; INSERT INTO t VALUES(7)'), create('a/new', megabytes=40)
+    leave_free('a', 5), os.rename('a/new', 'a/x.db'), eventually(lambda: 'needs' in problem_of(lab, 'x.db'))
+    os.rename('a/good', 'a/x.db'), leave_free('a', 60), shows('b/x.db', 7)
+
+
+@case
+def a_file_that_has_got_its_room_holds_a_deletion_back_again(lab):
+    lab.small_disk('a'), resize('a', '300m'), narrow_group(lab, rate=8e6), create('a/large', megabytes=40), leave_free('a', 30)
+    os.rename('a/large', 'a/x.db'), eventually(lambda: 'needs' in problem_of(lab, 'x.db')), resize('a', '400m')
+    eventually(lambda: logged(lab, 'a') > 3), os.remove('a/s.db'), eventually(lambda: not os.path.exists('b/s.db'))
+    assert 'found name=x.db' in open('a.log').read().split('removed name=s.db')[0]
+
+
+@case
 def a_file_without_room_holds_no_deletion_back(lab):
     lab.small_disk('a'), resize('a', '300m'), narrow_group(lab, rate=8e6), create('a/large', megabytes=40), os.rename('a/large', 'a/x.db')
     eventually(lambda: logged(lab, 'a') > 10), leave_free('a', 30), eventually(lambda: 'needs' in problem_of(lab, 'x.db'))

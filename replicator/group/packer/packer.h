@@ -101,7 +101,7 @@ class Packer {
         Instant reported_since;  // as pending_since, but only events of inotify count
         int64_t saved_tag = 0;   // see save_lost()
         std::future<Result<int64_t>> saving;
-        uint64_t refused_pages = 0;  // see PackJob::step()
+        RoomRefusal refusal;
         Instant committed_at;
         Instant failing_since;  // zero: the last try succeeded
         Instant damaged_until;  // `failure` is believed until then

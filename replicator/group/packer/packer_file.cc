@@ -160,7 +160,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         work.due = boot_now() + kSavePoll;
         return ok_status();
     }
-    const bool done = TANIST_TRY(work.job->step(*pack_, work.view, work.refused_pages));
+    const bool done = TANIST_TRY(work.job->step(*pack_, work.view, work.refusal));
     if (!done) remember_loss(work, *work.job);  // a finished job has the tag of the new state
     // A node that is about to give up its role makes no needless commit.
     if (done && is_writable() && !draining_)
@@ -449,7 +449,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     if (!draining_ && ledger_.get(name).marked == is_writable())
         TANIST_TRY(set_mark(name, view, !is_writable()));
     work.failing_since = {};
-    work.refused_pages = work.broken_reads = work.damaged_tries = 0;
+    work.broken_reads = work.damaged_tries = 0;
     work.overwritten &= work.changed;
     work.reported_since = work.pending_since = work.changed ? view.place().seen : Instant();
     ledger_.set_problem(name, ok_status());
@@ -480,7 +480,7 @@ const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
     const Instant deletion = deleted.changed_at + kAbsentFor;
     for (const std::string& name : unfinished_) {
         const auto work = work_.find(name);
-        if (work == work_.end() || &work->second == &deleted || work->second.refused_pages != 0)
+        if (work == work_.end() || &work->second == &deleted || work->second.refusal.pages != 0)
             continue;
         // A step of the wall clock spoils the birth time, and a rename spoils `pending_since`.
         if (work->second.pending_since < deletion) return &name;

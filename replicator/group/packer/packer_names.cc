@@ -149,7 +149,7 @@ Status Packer::refuse_unpacked_commits() {
         if (work.failing_since.ns == 0 || ledger_.get(name).tag == 0 || behind_.contains(name))
             continue;
         const std::string path = layout_.path_of(name);
-        if (work.failure.code == Errc::io || work.refused_pages != 0 ||
+        if (work.failure.code == Errc::io || work.refusal.pages != 0 ||
             !ledger_.refuse_if_served(name) || !link_target(path).empty())
             return refusal(name, work.failure);
     }

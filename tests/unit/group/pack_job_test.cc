@@ -25,7 +25,7 @@ struct Packed {
     std::string path = dir.path("x.db");
     std::unique_ptr<Pack> pack;
     FileView view{linked_sqlite(), path};
-    uint64_t refused_pages = 0;
+    RoomRefusal refusal;
     uint64_t published = 0;  // hash of the state that the last complete job saw
 
     Packed() {
@@ -45,7 +45,7 @@ struct Packed {
     void run_job(size_t steps_max = SIZE_MAX) {
         REQUIRE(view.refresh().ok());
         PackJob job = PackJob::begin(*pack, view, "x.db", {}, {}).value();
-        while (!job.step(*pack, view, refused_pages).value()) {
+        while (!job.step(*pack, view, refusal).value()) {
             if (job.steps() == steps_max) return;
             REQUIRE(pack->fold(0, 100, {job.file().id}).ok());
         }
@@ -110,7 +110,7 @@ TEST_CASE_FIXTURE(Packed, "pack job: overdue reads leave out no page") {
     drop_from_cache(File::open_unchecked(path, File::Mode::read).value().fd(), 0, view.bytes());
     Worker worker;
     for (Result<bool> done = false; !done || !*done;) {
-        if (view.reader().begin_step(worker, Nanos(0))) done = job.step(*pack, view, refused_pages);
+        if (view.reader().begin_step(worker, Nanos(0))) done = job.step(*pack, view, refusal);
         REQUIRE((done.ok() || view.reader().overdue_since()));
     }
     view.reader().end_step();
