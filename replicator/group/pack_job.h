@@ -20,6 +20,9 @@ struct Suspects {
 bool is_only_wal_removed(const PackedFile& packed, const std::string& path,
                          std::optional<UsersOfRemovedWals>& users);
 
+// Long work leaves this much of the disk for the log's next segment, and for the pack's WAL.
+inline constexpr uint64_t kPackSpareBytes = 32u << 20;
+
 // A long job has found no room. Until a later one has stored pages, it asks for more.
 struct RoomRefusal {
     uint64_t pages = 0;  // at least so many differed at `place`; 0: no job was refused
@@ -122,7 +125,7 @@ class PackJob {
     std::vector<std::pair<uint32_t, Bytes>> images_;
     std::vector<std::pair<uint32_t, Bytes>> patches_;
     size_t patch_bytes_ = 0;
-    uint64_t spare_bytes_max_ = 32u << 20;  // for the log's next segment, and the pack's WAL
+    uint64_t spare_bytes_max_ = kPackSpareBytes;
 };
 
 }  // namespace tanist

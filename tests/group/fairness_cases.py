@@ -94,6 +94,17 @@ def a_rewritten_file_that_does_not_fit_leaves_the_disk_to_the_others(lab):
 
 
 @case
+def the_pack_erases_a_deleted_database_only_when_it_has_room(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), create('a/x.db', megabytes=40), lab.cluster(), lab.kill('b')
+    os.rename('a/x.db', 'a/away'), leave_free('a', 25), eventually(lambda: lab.databases('a')['removed'])
+    for value in range(50):
+        run('a/s.db', f'INSERT INTO t VALUES({value})'), lab.must('backup', 'a', f'copy-{value}')
+    assert shutil.disk_usage('a').free > 5e6
+    with stock('a/.group', 'ro') as pack:
+        resize('a', '400m'), eventually(lambda: pack.execute('SELECT count(*) FROM pages').fetchall() < [(10,)])
+
+
+@case
 def a_short_commit_to_a_large_file_needs_little_room(lab):
     lab.small_disk('a'), resize('a', '400m'), create('a/x.db', megabytes=40), lab.cluster(), lab.stop('a'), leave_free('a', 35)
     run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000) WHERE rowid < 4; INSERT INTO t VALUES(7)'), lab.start('a'), shows('b/x.db', 7)

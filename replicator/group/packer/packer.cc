@@ -6,6 +6,7 @@
 
 #include "replicator/group/unpacker/unpacker.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/shm/failed_wal_sync.h"
@@ -173,7 +174,7 @@ Nanos Packer::until_due() const {
     const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
     if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
     if (folded_) due = std::min(due, round_at_ + kBetweenFolds);
-    if (!untidy_.empty()) due = std::min(due, long_step_due);
+    if (!untidy_.empty()) due = std::min(due, std::max(long_step_due, tidy_due_));
     const bool bulk_waits = !long_steps_.batch_has_room(now);
     for (const auto& [name, work] : work_) {
         const bool is_paced = work.job || (bulk_waits && work.queue() == Queue::bulk);
@@ -319,7 +320,7 @@ Status Packer::pack_what_is_due() {
         TANIST_TRY(take_long_step(due[Queue::long_job]));
         stepped = true;
     }
-    if (has_room && !draining_ && !untidy_.empty()) {
+    if (has_room && may_tidy()) {
         TANIST_TRY(tidy());
         stepped = true;
     }
@@ -397,6 +398,14 @@ std::set<int64_t> Packer::files_with_job() const {
         if (work.unfinished.id != 0) ids.insert(work.unfinished.id);
     }
     return ids;
+}
+
+// The pack zeroes the pages that it deletes, so those take room in its WAL and in the log.
+bool Packer::may_tidy() {
+    if (draining_ || untidy_.empty() || round_at_ < tidy_due_) return false;
+    if (check_room("", kPackSpareBytes, layout_.root())) return true;
+    tidy_due_ = round_at_ + 1s;
+    return false;
 }
 
 // Small files share a step. Otherwise programs could delete them faster than the pack does.

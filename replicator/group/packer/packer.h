@@ -137,6 +137,7 @@ class Packer {
     bool may_extend_round() const;
     Status take_long_step(const DueFiles& files);
     std::set<int64_t> files_with_job() const;
+    bool may_tidy();
     Status tidy();
     bool commits_wait() const;
     void pace_long_steps();
@@ -217,6 +218,7 @@ class Packer {
     // The rest of this pass of compare_stamps(). The copied stamps spare searches in the ledger.
     std::vector<std::pair<std::string, FileStamp>> uncompared_;
     std::set<int64_t> untidy_;
+    Instant tidy_due_;               // room was short
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;
     size_t round_files_ = 0;
