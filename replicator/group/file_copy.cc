@@ -93,13 +93,19 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
     return outdates;
 }
 
-// A long commit that does not fit would leave its frames on the disk of the other databases.
-Result<uint64_t> room_to_commit(const std::string& path, const PackedFile& packed, size_t pages) {
+// A long commit that does not fit would leave its frames on the disk of the other databases. A
+// reader may keep the WAL from restarting, so the commit begins after its `live_frames`.
+Result<uint64_t> room_to_commit(const std::string& path, const PackedFile& packed, size_t pages,
+                                uint32_t live_frames) {
     if (pages * packed.page_bytes <= limits::kLargeFileBytes) return uint64_t{0};
-    const uint64_t has =
-        TANIST_TRY(stat_path(path)).bytes + TANIST_TRY(stat_if_there(path + "-wal")).bytes;
-    const uint64_t needs = (pages + packed.pages) * packed.page_bytes + limits::kLargeFileBytes;
-    return needs - std::min(needs, has);
+    const auto growth = [](const FileStat& file, uint64_t to) {
+        return to - std::min(to, file.bytes);
+    };
+    const uint64_t wal_bytes = (live_frames + pages) * (kWalFrameHeaderBytes + packed.page_bytes);
+    const uint64_t of_wal = growth(TANIST_TRY(stat_if_there(path + "-wal")), wal_bytes);
+    const uint64_t of_file =
+        growth(TANIST_TRY(stat_path(path)), uint64_t{packed.pages} * packed.page_bytes);
+    return of_wal + of_file == 0 ? 0 : of_wal + of_file + limits::kLargeFileBytes;
 }
 
 }  // namespace
@@ -253,7 +259,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         if (known_.life != packed.life && !is_equal && path_exists(path_ + end))
             TANIST_TRY(make_private(path_ + end));
     }
-    const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, differing.size()));
+    const uint64_t room =
+        TANIST_TRY(room_to_commit(path_, packed, differing.size(), view.place().wal.max_frame));
     if (saves && !is_equal) TANIST_TRY(save(view, room));
     // The close of the view's connection changes the stamp, too.
     const bool renews_stamp = view.is_kept() && TANIST_TRY(stamp_of(path_)) == view.place().stamp;
@@ -370,7 +377,8 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
         known_.place.stamp = stamp;
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
-    const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, pages.size()));
+    const uint32_t live_frames = TANIST_TRY(handle_->header()).value_or(WalIndexHeader{}).max_frame;
+    const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, pages.size(), live_frames));
     TANIST_TRY(check_room(path_, room, directory_of(path_)));
     PackedPages source(pack, packed, std::move(pages));
     TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, Synchronous::off, Nanos(0)));

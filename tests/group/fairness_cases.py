@@ -165,6 +165,27 @@ def a_commit_that_does_not_fit_into_a_replicas_file_leaves_the_disk_to_the_other
     resize('b', '400m'), shows('b/x.db', 7)
 
 
+def waits_for_room_on_replica(lab, script):
+    with lab.write_lock('b/x.db'):
+        lab.waiting('a/x.db').executescript(script), insert(lab.waiting('a/s.db', 'applied:1'), 1), leave_free('b', 15)
+    eventually(lambda: 'x.db needs' in problem_of(lab, 'x.db', 'b'))
+
+
+@case
+def a_commit_that_shrinks_a_replicas_file_needs_room_for_its_frames(lab):
+    lab.small_disk('b'), resize('b', '600m'), create('a/s.db'), create('a/x.db', megabytes=70), lab.cluster(), become_equal('a', 'b')
+    waits_for_room_on_replica(lab, 'PRAGMA secure_delete=OFF; DELETE FROM ballast WHERE rowid <= 40; VACUUM')
+
+
+@case
+def a_commit_behind_a_readers_frames_needs_room_for_its_own(lab):
+    lab.small_disk('b'), resize('b', '600m'), create('a/s.db'), create('a/x.db', megabytes=30), lab.cluster(), become_equal('a', 'b')
+    with stock('b/x.db') as reader:
+        reader.executescript('BEGIN; SELECT * FROM t')
+        lab.waiting('a/x.db', 'applied:1').execute(rewrite := 'UPDATE ballast SET b = randomblob(1000000)')
+        waits_for_room_on_replica(lab, rewrite)
+
+
 @case
 def a_file_in_the_place_of_a_directory_stops_no_verify_of_another_database(lab):
     os.mkdir('a/eu'), create('a/s.db'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.cluster()
