@@ -235,9 +235,9 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         const bool was_ours =
             !doubted_ && (viewed || has_lost_header(path_) ||
                           (known_.tag != 0 && viewed.error().code == Errc::corrupt));
-        if (!is_absent)
-            TANIST_TRY(set_aside(was_ours ? layout_.removed() : layout_.diverged_files()));
-        TANIST_TRY(create(pack, packed));
+        const std::string folder = was_ours ? layout_.removed() : layout_.diverged_files();
+        if (!viewed && !is_absent) TANIST_TRY(make_way(folder));
+        TANIST_TRY(viewed ? replace(pack, packed, folder) : create(pack, packed));
         return true;
     }
     // After a checkpoint or a recovery, the wal-index cannot show that the file was restored, too.
@@ -515,6 +515,34 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     did_not_fit_ = !filled && filled.error().code == Errc::no_space;
     TANIST_TRY(filled);
     return record_closed(packed);
+}
+
+// Readers find the former file until the new one is complete.
+Status FileCopy::replace(Pack& pack, const PackedFile& packed, const std::string& folder) {
+    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
+    if (did_not_fit_) TANIST_TRY(check_room(path_, bytes, directory_of(path_)));
+    const Status written = write_new_file(path_, false, [&](File& file) {
+        const Status filled = fill_from_pack(pack, packed, true, file);
+        return filled ? make_way(folder) : filled;
+    });
+    did_not_fit_ = !written && written.error().code == Errc::no_space;
+    TANIST_TRY(written);
+    known_ = {};
+    return record_closed(packed);
+}
+
+// SQLite does not notice that a reader's file was replaced.
+Status FileCopy::make_way(const std::string& folder) {
+    const Result<File> former = File::open_unchecked(path_, File::Mode::read);
+    TANIST_TRY(set_aside(folder));
+    if (!former || lock_on(*former, kDatabaseLocks) == LockKind::none) return ok_status();
+    const std::string sentence = name_ +
+                                 " is a new file, and a program had the former one open; restart "
+                                 "its readers, or they see no new commit";
+    note(NoteLevel::warning, "readers keep a former file", {{"reason", sentence}});
+    if (Result<Control> control = Control::open(layout_.control(), true, false))
+        control->set_notice(Topic::event, sentence);
+    return ok_status();
 }
 
 // A file that is no database, or unknown and unreadable, never came from the pack, and stays.

@@ -60,6 +60,8 @@ class FileCopy {
     void check_open_content();
     Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
+    Status replace(Pack& pack, const PackedFile& packed, const std::string& folder);
+    Status make_way(const std::string& folder);
     Result<bool> remove(Pack& pack, uint64_t bytes_max);
     Status set_aside(const std::string& folder);
     bool is_untouched() const;
@@ -70,7 +72,7 @@ class FileCopy {
     const std::string path_;
     KnownFile known_;
     bool doubted_;
-    bool did_not_fit_ = false;  // the last create() has filled the disk
+    bool did_not_fit_ = false;  // the last new file has filled the disk
     bool avoids_connection_ = false;
     RestartWait restart_wait_;
     Instant write_back_failed_at_;

@@ -186,6 +186,29 @@ def a_commit_behind_a_readers_frames_needs_room_for_its_own(lab):
         waits_for_room_on_replica(lab, rewrite)
 
 
+def change_page_size(path):
+    run(path, 'PRAGMA journal_mode=DELETE; PRAGMA page_size=8192; VACUUM; PRAGMA journal_mode=WAL; INSERT INTO t VALUES(2)')
+
+
+@case
+def a_replica_keeps_its_file_until_the_one_with_another_page_size_is_complete(lab):
+    lab.small_disk('b'), resize('b', '400m'), create('a/s.db'), create('a/x.db', 1, megabytes=20), lab.cluster(), shows('b/x.db', 1)
+    with stock('b/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), change_page_size('a/x.db')
+        insert(lab.waiting('a/x.db'), 3), insert(lab.waiting('a/s.db', 'applied:1'), 1), leave_free('b', 10)
+    eventually(lambda: 'x.db needs' in problem_of(lab, 'x.db', 'b'))
+    assert values('b/x.db') == [1]
+    resize('b', '400m'), shows('b/x.db', 1, 2, 3)
+
+
+@case
+def a_replica_names_a_file_with_another_page_size_whose_readers_keep_the_former_one(lab):
+    create('a/x.db', 1), lab.cluster(), shows('b/x.db', 1)
+    with stock('b/x.db') as reader:
+        reader.execute('SELECT v FROM t').fetchall(), change_page_size('a/x.db')
+        eventually(lambda: 'x.db is a new file' in (lab.must('status', 'b')['notice'] or ''))
+
+
 @case
 def a_file_in_the_place_of_a_directory_stops_no_verify_of_another_database(lab):
     os.mkdir('a/eu'), create('a/s.db'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.cluster()
