@@ -102,7 +102,11 @@ Status Log::begin(uint64_t payload_bytes) {
                        " bytes is larger than any commit");
     }
     TANIST_TRY(s.begin_form());
-    TANIST_TRY(s.make_room(payload_bytes));
+    Status room = s.make_room(payload_bytes);
+    // A spare cannot take a record that is longer than a segment.
+    if (!room && room.error().code == Errc::no_space && !s.spares.empty() && s.drop_spares())
+        room = s.make_room(payload_bytes);
+    TANIST_TRY(room);
     const uint64_t record_bytes = s.form().stored_bytes(payload_bytes);
     s.through = record_bytes > limits::kWriteBufferBytes;
     if (s.through || s.buffer.size() + record_bytes > limits::kWriteBufferBytes) {

@@ -37,6 +37,16 @@ def a_log_on_a_full_disk_drops_the_records_that_no_replica_needs(lab):
 
 
 @case
+def spare_segments_give_way_to_a_long_record(lab):
+    lab.mount('a', '-t', 'tmpfs', '-o', 'size=300m,mode=700', 'tmpfs'), create('a/x.db', megabytes=30), sync_cases.set_up(lab)
+    (db := lab.waiting('a/x.db', 'applied:1')).execute(rewrite := 'UPDATE ballast SET b = randomblob(1000000)')
+    [db.execute(rewrite + ' WHERE rowid = 1') for _ in range(75)], db.execute('PRAGMA wal_checkpoint(RESTART)').fetchall()
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - (3 << 20) - max(0, (31 << 20) - os.path.getsize('a/x.db-wal')))
+        db.execute(rewrite)
+
+
+@case
 def a_replica_keeps_a_database_that_is_replaced_while_the_pack_takes_no_write(lab):
     lab.small_disk('a')
     for value, name in enumerate('wxyz'):
