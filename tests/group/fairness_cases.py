@@ -224,6 +224,13 @@ def a_file_that_runs_out_of_room_halfway_goes_on_from_there(lab):
 
 
 @case
+def a_backup_leaves_the_unused_end_of_a_preallocated_file_out(lab):
+    create('a/x.db', 1), os.truncate('a/x.db', 100 << 20), lab.cluster()
+    insert(lab.waiting('a/x.db'), 2), lab.must('backup', 'a/x.db', 'copy')
+    assert values('copy') == [1, 2] and os.path.getsize('copy') < 1e5
+
+
+@case
 def an_open_encrypted_file_spoils_no_backup_of_the_others(lab):
     create('a/s.db', 1), create('a/x.db'), lab.program('a/x.db', 'INSERT INTO t VALUES(1)')
     with open('a/x.db', 'r+b') as file:

@@ -12,6 +12,7 @@
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
 #include "replicator/sqlite/overwrite_watch.h"
+#include "replicator/sync/page_hashes.h"
 #include "replicator/sync/page_reader.h"
 
 namespace tanist {
@@ -116,7 +117,7 @@ Status has_room(const std::string& out, uint64_t bytes) {
 Result<uint64_t> copy_pages(PageReader& pages, File& out) {
     const size_t page_bytes = pages.page_bytes();
     const auto together = static_cast<uint32_t>(kBytesTogether / page_bytes);
-    const uint32_t count = pages.db_pages();
+    const uint32_t count = used_pages(pages);
     TANIST_TRY(has_room(out.path(), uint64_t{count} * page_bytes));
     Bytes images;
     for (uint32_t done = 0; done < count;) {
