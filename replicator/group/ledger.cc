@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "replicator/base/hash.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
@@ -214,10 +215,14 @@ void Ledger::set_problem(const std::string& name, const Status& outcome) {
     const std::string& sentence = outcome.error().message;
     if (std::exchange(problems_[name], sentence) == sentence) return;
     problems_changed_ = true;
-    // On a full disk the first steps of each try succeed, so the same problem ends and returns.
-    if (sentence == logged_ && boot_now() - logged_at_ < kLogAgainAfter) return;
-    logged_ = sentence;
-    logged_at_ = boot_now();
+    // On a full disk a problem ends and returns, takes turns with another, or changes its figures.
+    if (const Instant now = boot_now(); now - logged_since_ >= kLogAgainAfter) {
+        logged_.clear();
+        logged_since_ = now;
+    }
+    std::string words = sentence;
+    std::erase_if(words, [](char one) { return one >= '0' && one <= '9'; });
+    if (!logged_.insert(hash64(view_of(name + '\n' + words))).second) return;
     note(NoteLevel::warning, "a database of the group is not up to date", {{"reason", sentence}});
 }
 

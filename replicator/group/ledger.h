@@ -95,9 +95,9 @@ class Ledger {
     bool files_changed_ = false;
     bool saves_soon_ = false;
     Nanos save_took_{0};
-    std::string logged_;  // the last problem that was logged
-    Instant logged_at_;
-    bool all_fail_ = false;  // each database has a problem, so the node has one
+    std::set<uint64_t> logged_;  // a hash of each problem that was logged...
+    Instant logged_since_;       // ...since then
+    bool all_fail_ = false;      // each database has a problem, so the node has one
     bool problems_changed_ = true;
     Instant files_saved_;
     Instant problems_saved_;

@@ -105,6 +105,14 @@ def the_pack_erases_a_deleted_database_only_when_it_has_room(lab):
 
 
 @case
+def a_file_without_room_is_logged_once_although_its_figure_changes(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), lab.cluster(), create('a/new', megabytes=40), leave_free('a', 30)
+    os.rename('a/new', 'a/x.db'), (said := eventually(lambda: problem_of(lab, 'x.db')))
+    run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(1000000))'), eventually(lambda: problem_of(lab, 'x.db') != said)
+    assert open('a.log').read().count('replicating x.db needs') == 1
+
+
+@case
 def a_short_commit_to_a_large_file_needs_little_room(lab):
     lab.small_disk('a'), resize('a', '400m'), create('a/x.db', megabytes=40), lab.cluster(), lab.stop('a'), leave_free('a', 35)
     run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000) WHERE rowid < 4; INSERT INTO t VALUES(7)'), lab.start('a'), shows('b/x.db', 7)
