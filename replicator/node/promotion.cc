@@ -25,6 +25,7 @@ struct PromotionPlan {
     std::vector<Member> promising;  // those whose promise to another node has not run out
     bool promises_itself = false;   // the same for this node
     size_t needed = 0;              // data members that must answer, this node included
+    size_t trusted = 0;  // data members that answer and are not suspect, this node included
     Epoch next;
 };
 
@@ -37,6 +38,9 @@ constexpr Nanos kCaptureSlack = 3s;
 constexpr const char* kMayNotLead =
     "this node's key may not lead its cluster, so nobody would follow it; on the primary: tanist "
     "members allow-lead DATABASE NODE";
+
+constexpr const char* kAuthorityServesAnother =
+    "another node writes to the authority, so it lives; stop its daemon first";
 
 constexpr const char* kMayBeRemoved =
     "this node has not heard its primary since its start, so it may have been removed, or lack "
@@ -77,6 +81,8 @@ bool may_grant(const failover::Config& config, const Member& member, const Polle
            !(member.witness && is_ahead);
 }
 
+bool is_trusted(const PolledStatus& answer) { return !answer.suspect && !answer.lost_hard_state; }
+
 // `all` and `reached` include this node.
 void count_votes(PromotionPlan& plan, const failover::Config& config, size_t all, size_t reached,
                  size_t suspects) {
@@ -106,6 +112,15 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     if (!plan.can_open || degrades || replicas >= config.sync_k) return;
     plan.can_open = false;
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
+}
+
+// As failover::meets_every_ack_set().
+void count_trusted_logs(PromotionPlan& plan, const failover::Config& config) {
+    const size_t all = std::ranges::count_if(config.members, &failover::Member::syncs);
+    if (config.sync_k == 0 || !plan.can_open || plan.trusted + config.sync_k >= all) return;
+    plan.unsafe.push_back("only " + std::to_string(plan.trusted) + " of " + std::to_string(all) +
+                          " data members answer and are not suspect, so the others may have the "
+                          "only copies of confirmed commits");
 }
 
 // As failover::has_quorum(). A witness may not have heard of the degraded commits themselves.
@@ -281,6 +296,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     size_t granting = 1;
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
+    plan.trusted = is_trusted(own);
     const auto follows_another = [&](const PolledStatus& said) {
         return said.promise_seconds > 0 && said.holder != own.key;
     };
@@ -309,6 +325,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         } else if (config.manual() || has_listed_key(members[i], answer)) {
             plan.answering.push_back(with_usable_keys(members[i], answer));
             granting += may_grant(config, plan.answering.back(), answer);
+            plan.trusted += !members[i].witness && is_trusted(answer);
         }
         if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
@@ -323,10 +340,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
                   config.manual() && is_primary_outside(elections_.list(), elections_.self()));
     }
     const std::optional<failover::AuthorityView> authority = host->view().authority;
-    if (authority && authority->serves_another) {
-        plan.impossible =
-            "another node writes to the authority, so it lives; stop its daemon first";
-    }
+    if (authority && authority->serves_another) plan.impossible = kAuthorityServesAnother;
     const size_t all = config.manual() ? members.size() + 1 : config.members.size();
     count_votes(plan, config, all, granting + (authority && authority->would_elect),
                 std::ranges::count_if(answers, &PolledStatus::suspect));
@@ -407,6 +421,7 @@ PromotionPlan Handover::plan_promotion(const OperatorCommand& asked) {
     if (!host->manual()) {
         check_own_vote(plan, host->list().config, elections_.self());
         count_replicas(plan, host->list().config);
+        count_trusted_logs(plan, host->list().config);
         warn_of_lost_rule(plan, host->list().config, site_.settings.commit.rule);
         look_for_renewals(plan);
     }

@@ -1,7 +1,7 @@
 """A node comes back from an older copy, and learns that only later."""
 from groups import *
 from sync_cases import A, B, set_up, start
-from voter_cases import voters
+from voter_cases import elect, restore_and_hold, voters
 from witness_cases import takes_writes
 
 C = 'c/x.db'
@@ -28,3 +28,17 @@ def forget_voters_warns_if_its_node_is_suspect(lab):
     lab.start('b'), eventually(lambda: lab.must('status', 'b')['failover']['suspect']), lab.stop('b')
     assert 'may lack confirmed' in lab.must('members', 'forget-voters', 'b')['warning']
     assert 'may lack confirmed' not in lab.must('members', 'forget-voters', 'c')['warning']
+
+
+@case
+def the_plan_of_a_promotion_counts_no_suspect_voter_as_a_copy(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.streams(a, 2), restore_and_hold(lab, b), lab.kill(a)
+    eventually(lambda: 'not suspect' in str(lab.tanist('promote', c, '--dry-run')))
+    lab.must('hold', b, '--release'), lab.fail_over(a, c)
+
+
+@case
+def the_plan_of_a_promotion_counts_no_witness_as_a_copy(lab):
+    a, b, c, *_ = elect(lab, 'abcdw', 'durable:1').replace('w', '')
+    lab.streams(a, 3), lab.kill(a, b), eventually(lambda: 'only 2 of 4 data members' in str(lab.tanist('promote', c, '--dry-run')))
