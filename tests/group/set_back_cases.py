@@ -31,6 +31,13 @@ def forget_voters_warns_if_its_node_is_suspect(lab):
 
 
 @case
+def forget_voters_warns_if_the_ballot_is_damaged(lab):
+    _, b, _ = elect(lab, 'abc', 'durable:1')
+    lab.kill('a', 'b', 'c'), pathlib.Path(b + '/.group-tanist/ballot').write_bytes(b'x' * 16384)
+    assert 'may lack confirmed' in lab.must('members', 'forget-voters', b)['warning']
+
+
+@case
 def the_plan_of_a_promotion_counts_no_suspect_voter_as_a_copy(lab):
     a, b, c = elect(lab, 'abc', 'durable:1')
     lab.streams(a, 2), restore_and_hold(lab, b), lab.kill(a)

@@ -15,12 +15,15 @@ namespace {
 
 constexpr Nanos kMembersPatience = 30s;
 
-bool is_suspect(const Layout& layout) {
+// A hard state that is lost or cannot be read proves nothing.
+bool may_be_suspect(const Layout& layout) {
     const Result<Identity> self = Identity::load(layout.identity());
-    if (!self) return false;
+    if (!self) return true;
     const auto store =
         failover::HardStateStore::open(layout.directory, self->key(), false, Epoch(0));
-    return store && store->found().hard_state && store->found().hard_state->suspect;
+    if (!store || store->found().condition == failover::HardStateCondition::lost) return true;
+    const auto& state = store->found().hard_state;
+    return state && (state->suspect || state->lost);
 }
 
 // On the primary's machine the files are changed. The daemon notices that, and need not run.
@@ -176,7 +179,7 @@ Exit run_members_move(const Options& options) {
 Exit run_members_forget_voters(const Options& options) {
     const Layout layout(options.target);
     const Result<MemberList> before = read_member_list(layout);
-    const bool was_suspect = is_suspect(layout);
+    const bool was_suspect = may_be_suspect(layout);
     const Status done = forget_voters(layout);
     audit_outcome(layout, "members forget-voters", layout.db, done);
     if (!done) return done.error();
