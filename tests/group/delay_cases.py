@@ -43,3 +43,16 @@ def a_hold_after_an_unfinished_release_keeps_the_state(lab):
     eventually(lambda: 'error' not in lab.tanist('hold', B)), lab.stop('b')
     assert values(B) == [1, 2]
     assert 'error' in early  # the apply thread had not obeyed yet
+
+
+@for_group_and_single
+def diverged_commits_are_exported_only_after_the_commits_before_them(lab, node):
+    run('a/x.db', "CREATE TABLE account(state); INSERT INTO account VALUES('open')"), add_replica(lab, node), become_equal('a', 'b', 'c')
+    lab.must('hold', node('c')), (db := lab.waiting('a/x.db', 'durable:2')).execute("UPDATE account SET state='locked'"), lab.kill('b')
+    db.executescript("PRAGMA tanist_ack='durable:1'; UPDATE account SET state='open'"), lab.kill('a'), lab.start('b'), lab.fail_over('a', node('b'))
+    saved, = eventually(lambda: lab.must('diverged', 'list', node('c'))['diverged'])
+    insert(lab.waiting('b/x.db'), 4), (export := lambda: lab.tanist('diverged', 'export', node('c'), saved['name'], 'out.db'))
+    assert 'held or delayed' in str(export().get('error'))
+    lab.must('hold', node('c'), '--release'), eventually(lambda: 'error' not in export())
+    with stock('out.db') as out:
+        assert ('account', 'open') in out.execute('SELECT tbl, here FROM tanist_row')

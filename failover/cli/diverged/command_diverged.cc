@@ -6,6 +6,7 @@
 #include "failover/cli/diverged/diverged_export.h"
 #include "failover/cli/groups.h"
 #include "failover/cli/which_database.h"
+#include "replicator/apply/intent.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/diverged.h"
@@ -126,6 +127,23 @@ Status refuse_unreplaced_file(const Layout& layout, const std::string& name) {
     return refused(layout.path_of(name) +
                    " does not have its primary's data yet, so the export would miss rows; repeat "
                    "it after the sync, and drop nothing before");
+}
+
+// A held or delayed replica may still lack commits that both histories have.
+Status refuse_before_fork(const Layout& layout) {
+    const Json status = status_document(layout);
+    if (!at(status, "late").is_object() || !path_exists(layout.diverged())) return ok_status();
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
+    const std::vector<std::string> names = TANIST_TRY(list_directory(layout.diverged()));
+    for (const std::string& name : names) {
+        const Result<Json> facts = read_facts(layout.diverged() + "/" + name + "/facts", name);
+        const auto common = parse_position(facts ? text(*facts, "common") : "");
+        if (!last || !common || last->done.position >= *common) continue;
+        return refused(layout.named() + " is held or delayed, and has not reached " +
+                       to_string(*common) +
+                       ", so the export would be wrong; repeat it later, and drop nothing before");
+    }
+    return ok_status();
 }
 
 Exit export_of_group(const Options& options) {
@@ -276,6 +294,7 @@ Exit run_diverged_export(const Options& options) {
     if (path_exists(options.out))
         return invalid(options.out + " exists already; name another file");
     TANIST_TRY(refuse_file_of_replica(options.out));
+    TANIST_TRY(refuse_before_fork(Layout(options.target)));
     if (Layout(options.target).is_group()) return export_of_group(options);
     Json facts = TANIST_TRY(find(options));
     TANIST_TRY(
