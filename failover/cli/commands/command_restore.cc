@@ -141,6 +141,23 @@ Status refuse_pack(const std::string& copy) {
         "that history is of a group; name a directory to write, with a slash at its end");
 }
 
+// A restore takes an earlier base for an incomplete one, but no earlier state. The listing of a
+// live archive may miss a new part, so only a read proves its loss.
+Result<RestorePlan> plan_dry_run(const HistoryFolder& history, const RestoreTarget& target) {
+    Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    RestorePlan plan = TANIST_TRY(plan_restore(history, catalog, target));
+    while (catalog.lacks_part(plan.base)) {
+        std::erase(catalog.bases, plan.base);
+        plan = TANIST_TRY(plan_restore(history, catalog, target));
+    }
+    for (const ArchivedFile& log : plan.logs) {
+        for (uint64_t part = catalog.lacks_part(log) ? log.parts : 0; part-- > 0;)
+            TANIST_TRY(history.read_part(log.part_name(part)));
+    }
+    TANIST_TRY(history.read_part(plan.base.name()));  // checks the key
+    return plan;
+}
+
 Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                               const RestoreTarget& target, std::string& unchecked) {
     const HistoryFolder& history = span.history;
@@ -158,16 +175,7 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                         : copy(options.out);
     }
     if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
-    const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
-    // A restore takes an earlier base for a damaged one, but no earlier state.
-    if (const Result<RestorePlan> wanted = plan_restore(history, catalog, target)) {
-        for (const ArchivedFile& log : wanted->logs) {
-            if (catalog.emptied.contains(log.id)) TANIST_TRY(history.read_part(log.name()));
-        }
-    }
-    Result<RestorePlan> plan = plan_restore(history, catalog.complete(), target);
-    if (plan) TANIST_TRY(history.read_part(plan->base.name()));  // checks the key
-    return plan;
+    return plan_dry_run(history, target);
 }
 
 void print_restored(const Options& options, const HistorySpan& span, const RestorePlan& plan,

@@ -1,0 +1,27 @@
+"""An archive lacks files, and `restore` says what is left."""
+from archive_cases import bases, commit, restored, set_up, start
+from groups import *
+
+
+@case
+def a_dry_run_fails_as_its_restore_does_if_the_last_log_file_lacks_a_part(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.connect('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(20000000))')
+    eventually(lambda: glob.glob('archive/*/part/*')), lab.wait_archived('a/x.db'), lab.stop('a'), os.remove(*glob.glob('archive/*/part/*'))
+    assert 'error' in lab.tanist('restore', 'archive', 'out') and 'error' in lab.tanist('restore', 'archive', '--dry-run')
+
+
+def cut_copy(lab):
+    """An interrupted copy: it lacks the last log files, and a part of the last base."""
+    create('a/x.db', megabytes=18), lab.must('init', 'a/x.db'), start(lab, 'a', '--base-every', '3s'), lab.wait_archived('a/x.db')
+    parts = glob.glob('archive/*/part/*')
+    commit(lab, 'a', 1), (logs := glob.glob('archive/*/log/*')), commit(lab, 'a', 2, 3)
+    eventually(lambda: len(bases()) > 1), lab.stop('a')
+    for path in set(glob.glob('archive/*/log/*') + glob.glob('archive/*/part/*')) - set(parts + logs):
+        os.remove(path)
+    return lab.tanist('restore', 'archive', 'out')['error']['message']
+
+
+@case
+def a_dry_run_fails_as_its_restore_does_for_half_a_copy(lab):
+    assert 'has lost its log files' in cut_copy(lab)
+    assert 'error' in (answer := lab.tanist('restore', 'archive', '--dry-run')), answer
