@@ -223,7 +223,8 @@ class Planner {
             if (base->id < tip.id || base->last.position <= tip.last.position ||
                 std::ranges::any_of(timelines_, spans))
                 continue;
-            const ArchivedFile& best = base->from == base->last ? *base : tip;
+            const bool stands_alone = base->from == base->last && !catalog_.lacks_part(*base);
+            const ArchivedFile& best = stands_alone ? *base : tip;
             return missing("has lost its log files after " + say(end_of(tip)) +
                            "; if it is a copy, complete it, or take the last state that is left "
                            "with --to-position " +

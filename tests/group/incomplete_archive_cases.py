@@ -25,3 +25,8 @@ def cut_copy(lab):
 def a_dry_run_fails_as_its_restore_does_for_half_a_copy(lab):
     assert 'has lost its log files' in cut_copy(lab)
     assert 'error' in (answer := lab.tanist('restore', 'archive', '--dry-run')), answer
+
+
+@case
+def the_position_that_is_left_in_half_a_copy_can_be_restored(lab):
+    assert restored(lab, '--to-position', cut_copy(lab).split('--to-position ')[1].split(';')[0]) == [1]
