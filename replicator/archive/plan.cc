@@ -83,12 +83,17 @@ class Planner {
     Result<RestorePlan> operator()(UtcTime wanted) const {
         std::vector<std::pair<const Timeline*, RecordMark>> found;  // the latest first
         const Timeline* later = nullptr;
+        std::string unread;
         for (const Timeline& timeline : timelines_) {
             if (timeline.is_branch) continue;
             if (found.empty() && later != nullptr && timeline.logs.back()->time < wanted) break;
-            for (const RecordMark& mark : TANIST_TRY(passings(timeline, wanted, found.empty())))
-                found.emplace_back(&timeline, mark);
+            const auto marks = passings(timeline, wanted, found.empty());
             later = &timeline;
+            if (!marks && (!is_damage(marks.error()) || !follows_time(timeline, wanted)))
+                return marks.error();
+            if (!marks) unread = marks.error().message;
+            for (size_t i = 0; marks && i < marks->size(); ++i)
+                found.emplace_back(&timeline, (*marks)[i]);
         }
         if (found.empty()) return later == nullptr ? no_log_files() : gap_before(*later);
         const auto [timeline, nearest] =
@@ -98,6 +103,7 @@ class Planner {
         for (const auto& [unused, mark] : found) {
             if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
         }
+        if (!unread.empty()) chosen.remarks.push_back("Not needed for that time: " + unread);
         // A quiet database gets a base long after its last record.
         if (chosen.base.time > wanted && chosen.base.last.position != chosen.target)
             chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
@@ -121,6 +127,13 @@ class Planner {
     }
 
   private:
+    // True if a timeline before this one ends after that time.
+    bool follows_time(const Timeline& timeline, UtcTime time) const {
+        return std::any_of(&timeline + 1, timelines_.data() + timelines_.size(), [&](auto& one) {
+            return !one.is_branch && one.logs.back()->time > time;
+        });
+    }
+
     Status read_marks(const ArchivedFile& file,
                       const std::function<void(const RecordMark&)>& visit) const {
         return read_log_file(history_, file, history_.read_part(file.part_name(0)),

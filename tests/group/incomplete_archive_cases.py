@@ -30,3 +30,11 @@ def a_dry_run_fails_as_its_restore_does_for_half_a_copy(lab):
 @case
 def the_position_that_is_left_in_half_a_copy_can_be_restored(lab):
     assert restored(lab, '--to-position', cut_copy(lab).split('--to-position ')[1].split(';')[0]) == [1]
+
+
+@case
+def a_restore_to_a_time_needs_no_file_from_after_a_later_gap(lab):
+    set_up(lab), commit(lab, 'a', 1), (then := lab.must('restore', 'archive', '--dry-run')['time'])
+    commit(lab, 'a', 2), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(3)'), (count := len(glob.glob('archive/*/log/*')))
+    start(lab, 'a'), commit(lab, 'a', 4), lab.stop('a'), os.truncate(sorted(glob.glob('archive/*/log/*'))[count], 70)
+    assert restored(lab, '--to-time', then) == [1]
