@@ -243,15 +243,15 @@ Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys
     return open;
 }
 
-Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories,
-                                       const RestoreTarget& target) {
-    auto chosen = choose_history(histories, target);
+std::vector<std::string> describe_later_histories(const std::vector<HistorySpan>& histories,
+                                                  const HistorySpan& chosen) {
+    std::vector<std::string> sentences;
     for (const HistorySpan& span : histories) {
-        if (!chosen || span.has_base || span.ended < (*chosen)->ended) continue;
-        note(NoteLevel::warning, span.history.where() + " has no base, so its commits until " +
-                                     to_string(span.ended) + " cannot be restored");
+        if (span.has_base || span.ended < chosen.ended) continue;
+        sentences.push_back(span.history.where() + " has no base, so its commits until " +
+                            to_string(span.ended) + " cannot be restored");
     }
-    return chosen;
+    return sentences;
 }
 
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask) {
@@ -306,7 +306,10 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     if (whom == RestoreFor::some_file && std::ranges::none_of(archive->histories, names_path))
         return Missing::of_another_path;
     const std::vector<HistorySpan> own = lineage_of(archive->histories, layout.db);
-    const auto chosen = TANIST_TRY(history_for(own.empty() ? archive->histories : own, Latest{}));
+    const std::vector<HistorySpan>& histories = own.empty() ? archive->histories : own;
+    const auto chosen = TANIST_TRY(choose_history(histories, Latest{}));
+    for (const std::string& sentence : describe_later_histories(histories, *chosen))
+        note(NoteLevel::warning, sentence);
     TANIST_TRY(refuse_other_path(own, *chosen, layout.db));
     const HistoryFolder& history = chosen->history;
     const Error of_group =

@@ -15,9 +15,9 @@ struct OpenArchive {
 };
 // `source` is an archive, or the folder of one history in it.
 Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys);
-// As choose_history(), and reports later histories without a base as notes.
-Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories,
-                                       const RestoreTarget& target);
+// A sentence for each history that choose_history() has passed over, because it has no base.
+std::vector<std::string> describe_later_histories(const std::vector<HistorySpan>& histories,
+                                                  const HistorySpan& chosen);
 
 struct RestoreAsk {
     RestoreTarget target;

@@ -38,3 +38,11 @@ def a_restore_to_a_time_needs_no_file_from_after_a_later_gap(lab):
     commit(lab, 'a', 2), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(3)'), (count := len(glob.glob('archive/*/log/*')))
     start(lab, 'a'), commit(lab, 'a', 4), lab.stop('a'), os.truncate(sorted(glob.glob('archive/*/log/*'))[count], 70)
     assert restored(lab, '--to-time', then) == [1]
+
+
+@case
+def a_restore_remarks_on_a_newer_history_without_a_base(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), os.mkdir('b'), (old := bases())
+    lab.must('restore', 'archive', 'b/x.db'), lab.must('init', 'b/x.db'), start(lab, 'b'), commit(lab, 'b', 2, 3), lab.stop('b')
+    os.remove(*set(bases()) - set(old))
+    assert lab.must('restore', 'archive', 'out')['remarks']

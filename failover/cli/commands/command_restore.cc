@@ -222,7 +222,7 @@ Exit run_restore(const Options& options) {
     const OpenArchive archive = TANIST_TRY(open_source(options));
     if (options.list) return list_archive(archive, options.json);
     if (!options.out.empty()) TANIST_TRY(refuse_file_of_replica(options.out));
-    const HistorySpan* const span = TANIST_TRY(history_for(archive.histories, *target));
+    const HistorySpan* const span = TANIST_TRY(choose_history(archive.histories, *target));
     std::string unchecked;
     Result<RestorePlan> plan = carry_out(options, *span, *target, unchecked);
     const std::string list = "tanist restore --list '" + options.target + "'";
@@ -230,6 +230,8 @@ Exit run_restore(const Options& options) {
         return refused(plan.error().message + "; choose a moment from: " + list);
     }
     if (!plan) return plan.error();
+    for (const std::string& sentence : describe_later_histories(archive.histories, *span))
+        plan->remarks.push_back(sentence);
     if (!options.to_time.empty() && plan->target == span->end) {
         plan->remarks.push_back(
             "That is the last commit in this history. A running primary may have more from "
