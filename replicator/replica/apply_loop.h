@@ -60,7 +60,7 @@ class ApplyLoop {
     bool stop_sync_if_held();
     void try_install();
     void update_files_briefly(Lsn installed);
-    void install_failed(const Error& error);
+    void install_failed(const Error& error, bool had_unpacker);
     void sync_failed(const Error& error);
     void end_sync();
     void replace_unreadable_file(const Error& cause);

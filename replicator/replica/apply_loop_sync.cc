@@ -242,6 +242,7 @@ void ApplyLoop::try_install() {
         if (shared_.settings.apply_delay != 0s) shared_.control.set_notice(Topic::lag, "");
         return;
     }
+    const bool had_unpacker = unpacker_ != nullptr;
     // Long work may read the pack beside the applier's commit. Any other install needs it closed.
     if (!applier_ || sink_->replaces()) unpacker_.reset();
     if (unpacker_) unpacker_->forget_history();
@@ -253,7 +254,7 @@ void ApplyLoop::try_install() {
     new_file_ = sink_->new_file();
     if (new_file_) applier_.reset();
     if (SharedLock file = sink_->take_published(); file.is_open()) follow_file(std::move(file));
-    if (!installed) return install_failed(installed.error());
+    if (!installed) return install_failed(installed.error(), had_unpacker);
     sink_.reset();
     sync_reader_.reset();
     reader_.reset();
@@ -278,12 +279,13 @@ void ApplyLoop::update_files_briefly(Lsn installed) {
         pause_for(std::clamp<Nanos>(unpacker_->until_due(), 0ns, 5ms));
 }
 
-void ApplyLoop::install_failed(const Error& error) {
+// A pack that its log has left gets no unpacker: that would end the doubt of its diverged files.
+void ApplyLoop::install_failed(const Error& error, bool had_unpacker) {
     const Result<std::optional<Intent>> intent = intent_.read();
     shared_.installing.store(!intent || (*intent && (*intent)->syncing));
     if (shared_.installing.load())
         unpacker_.reset();
-    else if (applier_)
+    else if (applier_ && had_unpacker)
         open_files();
     if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
     shared_.control.set_problem(Topic::sync, error.message);

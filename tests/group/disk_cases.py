@@ -218,13 +218,13 @@ def a_log_that_cannot_grow_leaves_the_free_space_to_the_databases(lab):
 
 
 @contextlib.contextmanager
-def diverged_without_room(lab):
+def diverged_without_room(lab, meanwhile=lambda: None):
     """The former primary a returns, and has no room for a copy of tall.db."""
     lab.small_disk('a'), create('a/small.db'), create('a/tall.db', megabytes=20)
     lab.cluster(), lab.kill('b')
     for name in 'small', 'tall':
         run(f'a/{name}.db', 'INSERT INTO t VALUES(1)')
-    lab.must('backup', 'a', 'packed'), lab.kill('a'), lab.start('b'), lab.fail_over()
+    lab.must('backup', 'a', 'packed'), lab.kill('a'), lab.start('b'), lab.fail_over(), meanwhile()
     with full_disk('a'):
         os.truncate('a/filler', os.path.getsize('a/filler') - (19 << 20)), lab.start('a')
         yield
@@ -237,6 +237,14 @@ def a_former_primary_follows_while_one_diverged_database_waits_for_room(lab):
         lab.kill('a'), lab.start('a'), insert(lab.waiting('b/small.db', 'applied:1'), 2)
         assert (values('a/small.db'), values('a/tall.db'), lab.saved('a')) == ([2], [1], [[1]])
     shows('a/tall.db')
+    assert lab.saved('a') == [[1], [1]] and not removed('a')
+
+
+@case
+def a_diverged_database_that_waits_for_room_is_saved_after_a_failed_install(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'), diverged_without_room(lab, lambda: os.symlink('base/pages', 'fail')):
+        eventually(lambda: 'delta sync failed' in lab.must('status', 'a')['problem']), os.remove('fail')
+    shows('a/tall.db'), shows('a/small.db')
     assert lab.saved('a') == [[1], [1]] and not removed('a')
 
 
