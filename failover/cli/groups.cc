@@ -161,8 +161,21 @@ Exit print_saved(const Options& options, const Json& list, const std::string& sh
                                      "commits with the new one; see: "
                                      "tanist status " +
                                          layout.argument();
-    return print_done({{"database", layout.named()}, {"diverged", list}, {"complete", complete}},
-                      complete || !list.empty() ? shown : doubt, options.json);
+    std::string said = complete || !list.empty() ? shown : doubt;
+    NameSet waiting = layout.is_group() ? TANIST_TRY(read_names(layout.doubted())) : NameSet();
+    std::erase_if(waiting, [&](const std::string& name) {
+        return !path_exists(layout.path_of(name)) ||
+               (!options.only.empty() && name != options.only);
+    });
+    if (complete && !waiting.empty()) {
+        said =
+            (list.empty() ? "" : said + "\n") + "Not saved or compared yet: " + *waiting.begin() +
+            (waiting.size() > 1 ? " and others" : "") + "; see: tanist status " + layout.argument();
+    }
+    return print_done({{"database", layout.named()},
+                       {"diverged", list},
+                       {"complete", complete && waiting.empty()}},
+                      said, options.json);
 }
 
 Result<Json> read_saved_databases(const Options& options) {

@@ -236,7 +236,8 @@ def a_former_primary_follows_while_one_diverged_database_waits_for_room(lab):
         eventually(lambda: 'saving' in str(lab.databases('a')['problems']))
         lab.kill('a'), lab.start('a'), insert(lab.waiting('b/small.db', 'applied:1'), 2)
         assert (values('a/small.db'), values('a/tall.db'), lab.saved('a')) == ([2], [1], [[1]])
-    shows('a/tall.db')
+        assert not lab.must('diverged', 'list', 'a')['complete']
+    shows('a/tall.db'), eventually(lambda: lab.must('diverged', 'list', 'a')['complete'])
     assert lab.saved('a') == [[1], [1]] and not removed('a')
 
 
