@@ -9,6 +9,7 @@
 namespace tanist {
 namespace {
 
+constexpr Nanos kAfterNoRoomLongest = 30s;
 constexpr uint32_t kCompareStepBytes = 1u << 20;
 constexpr Nanos kCloseAfter = 2s;
 // A connection costs as much as several writes without one. It pays only if commits come often.
@@ -218,7 +219,11 @@ void Unpacker::updated(const std::string& name, std::shared_ptr<FileCopy> copy,
     const Instant now = boot_now();
     if (!outcome) {
         if (behind.failing_since.ns == 0) behind.failing_since = now;
-        behind.due = now + std::clamp<Nanos>((now - behind.failing_since) / 8, 1ms, 1s);
+        Nanos pause = std::clamp<Nanos>((now - behind.failing_since) / 8, 1ms, 1s);
+        // Such a try may have read the whole file.
+        if (outcome.error().code == Errc::no_space && behind.is_long && !does_all())
+            pause = std::clamp<Nanos>(4 * (now - behind.due), pause, kAfterNoRoomLongest);
+        behind.due = now + pause;
         failure_ = outcome.error();
         if (now - behind.failing_since >= kLockedFilePatience) ledger_.set_problem(name, failure_);
     } else if (!*outcome) {
