@@ -105,6 +105,16 @@ def the_pack_erases_a_deleted_database_only_when_it_has_room(lab):
 
 
 @case
+def a_pack_with_little_room_reuses_the_pages_of_deleted_databases(lab):
+    lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), lab.cluster(), insert(lab.waiting('a/s.db'), 1)
+    for number in range(12):
+        leave_free('a', 30), run(path := f'a/{number}.db', 'CREATE TABLE t(v); INSERT INTO t VALUES(randomblob(900000))')
+        eventually(lambda: values(f'b/{number}.db')), os.remove(path), eventually(lambda: not os.path.exists(f'b/{number}.db'))
+    with stock('a/.group', 'ro') as pack:
+        assert pack.execute('SELECT page_count * page_size FROM pragma_page_count, pragma_page_size').fetchone() < (6e6,)
+
+
+@case
 def a_file_without_room_is_logged_once_although_its_figure_changes(lab):
     lab.small_disk('a'), resize('a', '400m'), create('a/s.db'), lab.cluster(), create('a/new', megabytes=40), leave_free('a', 30)
     os.rename('a/new', 'a/x.db'), (said := eventually(lambda: problem_of(lab, 'x.db')))

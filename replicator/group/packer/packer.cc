@@ -21,6 +21,7 @@ constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kExtendsUntil = 40ms;    // after a round's start
 constexpr Nanos kBetweenFolds = 10ms;
+constexpr Nanos kBetweenRoomChecks = 200ms;
 constexpr Nanos kOverdueAfter = 200ms;
 constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kMarkAgainAfter = 10s;
@@ -400,11 +401,14 @@ std::set<int64_t> Packer::files_with_job() const {
     return ids;
 }
 
-// The pack zeroes the pages that it deletes, so those take room in its WAL and in the log.
+// The pack zeroes the pages that it deletes, so those take room in its WAL and in the log. If room
+// is short, it erases only what spares it from growing.
 bool Packer::may_tidy() {
     if (draining_ || untidy_.empty() || round_at_ < tidy_due_) return false;
     if (check_room("", kPackSpareBytes, layout_.root())) return true;
-    tidy_due_ = round_at_ + 1s;
+    const Result<Pack::Space> space = pack_->space();
+    if (!space || space->unused_bytes < 2 * Pack::kTidyBytes) return true;
+    tidy_due_ = round_at_ + kBetweenRoomChecks;
     return false;
 }
 
