@@ -143,6 +143,13 @@ void add_warning(PromotionPlan& plan, const std::string& warning) {
     plan.json["warning"] = earlier + (earlier.empty() ? "" : "; also, ") + warning;
 }
 
+void weigh_own(PromotionPlan& plan, const PolledStatus& own) {
+    plan.trusted = is_trusted(own);
+    if (own.late_database.empty()) return;
+    add_warning(plan, "a database shows old rows and takes no writes until this ends: " +
+                          own.late_database);
+}
+
 // A fence is also incomplete if its file was replaced. This replica would follow that file when the
 // programs end, so the promotion must come first.
 void warn_of_incomplete_fence(PromotionPlan& plan, const PolledStatus& answer) {
@@ -296,7 +303,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     size_t granting = 1;
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
-    plan.trusted = is_trusted(own);
+    weigh_own(plan, own);
     const auto follows_another = [&](const PolledStatus& said) {
         return said.promise_seconds > 0 && said.holder != own.key;
     };

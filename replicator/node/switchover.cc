@@ -189,6 +189,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     const bool may_choose = elections_.manual() || !is_leaving();
     if (!said.unfit.empty() && may_choose)
         return refused(target.name + " cannot take over: " + said.unfit);
+    if (!said.late_database.empty() && may_choose)
+        return begun.not_yet(target.name + " has a database that is behind: " + said.late_database);
     TANIST_TRY(check_differences(site_.layout, site_.control, target, may_choose));
     std::string warning =
         what_successor_lacks(status_document(site_.layout), site_.settings, target.name, said);
@@ -226,7 +228,8 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     const std::vector<Member> absent = absent_replicas(site_.control, elections_.other_members());
     Result<Member> found = elections_.successor(asked.to, [&](const PolledStatus& said) {
         return why_not_yet(said, begun.before, elections_.list()).first.empty() &&
-               said.unfit.empty() && unreached_by(said, running_members(site_, elections_)).empty();
+               said.unfit.empty() && said.late_database.empty() &&
+               unreached_by(said, running_members(site_, elections_)).empty();
     });
     const auto refuse_for_absent = [&](const std::string& why) {
         for (const auto& said : poll_status(site_.layout, site_.settings, absent, kPollPatience)) {

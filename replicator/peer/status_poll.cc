@@ -148,6 +148,14 @@ void read_links(const Json& json, PolledStatus& into) {
     into.reaches = at(json, "reaches");
 }
 
+// A name that begins with a dot stands for no single database.
+std::string find_late_database(const Json& status) {
+    for (const Json& one : at(at(status, "databases"), "problems")) {
+        if (!text(one, "name").starts_with('.')) return text(one, "problem");
+    }
+    return "";
+}
+
 void read_failover(const Json& failover, PolledStatus& into) {
     into.elected = Epoch(number(failover, "epoch"));
     into.holder = text(at(failover, "holder"), "key");
@@ -234,6 +242,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
                                                      !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
     into.unfit = text(json, "unfit");
+    into.late_database = into.role == "replica" ? find_late_database(json) : "";
     into.stock_connections = text(json, "stock_connections");
     read_archive(json, into);
     into.lacks_max_lag = flag(json, "lacks_max_lag");

@@ -58,6 +58,7 @@ struct PolledStatus {
     std::string engine_problem;       // likewise
     std::string unready;              // why a replica might fail to take over just now
     std::string unfit;                // why programs could not open or write its database
+    std::string late_database;  // the problem of a file that lacks commits of a replica's pack
     Json reaches;  // a replica's MemberProbes::results(); null: it is of an earlier version
     std::string stock_connections;  // a replica's warning of programs that may stay read-only
     std::string unmet;              // the rule at which its commits fail; "": none

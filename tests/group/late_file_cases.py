@@ -1,0 +1,12 @@
+"""One database of a group lacks commits that its node has, and the commands say so."""
+from disk_cases import diverged_without_room
+from groups import *
+
+
+@case
+def a_switchover_is_refused_while_a_database_of_the_successor_waits_to_be_saved(lab):
+    with diverged_without_room(lab):
+        eventually(lambda: 'saving' in str(lab.databases('a')['problems'])), insert(lab.waiting('b/small.db'), 2)
+        assert 'tall.db' in str(lab.tanist('switchover', 'b', '--dry-run').get('error'))
+        assert 'tall.db' in lab.must('promote', 'a', '--dry-run')['plan']['warning']
+    shows('a/tall.db'), lab.must('switchover', 'b')
