@@ -49,6 +49,12 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
     Json json = success();
     json["already"] = already;
     json["applied"] = at->value;
+    if (held && site.layout.is_group() && site.control->group.pending.load() != 0) {
+        json["warning"] =
+            "some databases lack commits that the pack has, and still get those; see: tanist "
+            "status " +
+            site.layout.argument();
+    }
     return json;
 }
 

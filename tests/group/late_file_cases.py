@@ -10,3 +10,12 @@ def a_switchover_is_refused_while_a_database_of_the_successor_waits_to_be_saved(
         assert 'tall.db' in str(lab.tanist('switchover', 'b', '--dry-run').get('error'))
         assert 'tall.db' in lab.must('promote', 'a', '--dry-run')['plan']['warning']
     shows('a/tall.db'), lab.must('switchover', 'b')
+
+
+@case
+def a_hold_warns_of_a_database_that_still_gets_a_commit(lab):
+    create('a/x.db', 1), create('a/y.db'), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        lab.waiting('a/x.db').execute('DELETE FROM t'), insert(lab.waiting('a/y.db', 'applied:1'), 1)
+        assert 'still get' in lab.must('hold', 'b')['warning']
+    shows('b/x.db'), eventually(lambda: 'warning' not in lab.must('hold', 'b'))

@@ -128,8 +128,9 @@ Exit run_hold(const Options& options) {
         " stays at record " + std::to_string(number(result, "applied")) +
         "; its log goes on, and applying begins again with: tanist hold --release " +
         shell_word(options.target);
-    return print_done(result, options.target + (options.release ? " applies its log again" : held),
-                      options.json);
+    std::string said = options.target + (options.release ? " applies its log again" : held);
+    if (result.contains("warning")) said += "\nwarning: " + text(result, "warning");
+    return print_done(result, said, options.json);
 }
 
 }  // namespace tanist
