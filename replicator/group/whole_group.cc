@@ -508,7 +508,7 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
         }
         for (auto& [name, inode, question] : asked) {
             const Status packed = await_answer(layout, *control, name, inode, question, began);
-            if (!packed) late[name] = packed.error().message;
+            if (!packed && !follows_pack(layout, name)) late[name] = packed.error().message;
         }
     }
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));

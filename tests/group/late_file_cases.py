@@ -19,3 +19,13 @@ def a_hold_warns_of_a_database_that_still_gets_a_commit(lab):
         lab.waiting('a/x.db').execute('DELETE FROM t'), insert(lab.waiting('a/y.db', 'applied:1'), 1)
         assert 'still get' in lab.must('hold', 'b')['warning']
     shows('b/x.db'), eventually(lambda: 'warning' not in lab.must('hold', 'b'))
+
+
+@case
+def a_backup_of_a_group_is_complete_beside_a_file_that_a_promotion_has_left_behind(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 1), lab.fail_over()
+        eventually(lambda: not failure(lab.connect('b/y.db'), 'INSERT INTO t VALUES(9)'))
+        lab.must('backup', 'b', 'out')
+        assert (values('out/x.db'), values('out/y.db')) == ([1], [9])
