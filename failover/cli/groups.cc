@@ -16,6 +16,7 @@
 #include "replicator/os/random.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/unfinished_file.h"
+#include "replicator/shm/pack_request.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
 #include "replicator/status/status.h"
@@ -121,6 +122,12 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     const size_t equal = files.names.size() - files.differing.size();
     std::map<std::string, std::string> locked;
     for (const std::string& name : files.locked) locked.insert(files.differing.extract(name));
+    // A file that waits for its update is only behind.
+    for (const auto& [name, sentence] : read_group_problems(layout)) {
+        if (engine_lives(layout.ship_lock()) && follows_pack(layout, name) &&
+            files.differing.erase(name) != 0)
+            locked[name] = sentence;
+    }
     const Json json{{"compared", files.names.size() - locked.size()},
                     {"differing", files.differing},
                     {"damaged", damaged},

@@ -29,3 +29,11 @@ def a_backup_of_a_group_is_complete_beside_a_file_that_a_promotion_has_left_behi
         eventually(lambda: not failure(lab.connect('b/y.db'), 'INSERT INTO t VALUES(9)'))
         lab.must('backup', 'b', 'out')
         assert (values('out/x.db'), values('out/y.db')) == ([1], [9])
+
+
+@case
+def verify_does_not_compare_a_database_that_waits_for_a_lock(lab):
+    create('a/x.db'), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 1), eventually(lambda: lab.databases('b')['problems'])
+        assert subprocess.run([lab.build + '/tanist', 'verify', 'b'], capture_output=True).returncode == 4
