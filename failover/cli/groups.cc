@@ -159,30 +159,36 @@ bool is_list_complete(const Layout& layout, const Json& status) {
     return !ends_in_own_epoch && !status.contains("superseded_by");
 }
 
-Exit print_saved(const Options& options, const Json& list, const std::string& shown) {
+// Why this node may save more; "": its list is complete.
+Result<std::string> why_list_may_grow(const Options& options) {
     const Layout layout(options.target);
-    const bool complete = is_list_complete(layout, status_document(layout));
-    const Result<Epoch> led = read_led(layout);
-    const std::string doubt = !led ? "Not known: " + led.error().message
-                                   : "Not known yet: this former primary has not compared its "
-                                     "commits with the new one; see: "
-                                     "tanist status " +
-                                         layout.argument();
-    std::string said = complete || !list.empty() ? shown : doubt;
-    NameSet waiting = layout.is_group() ? TANIST_TRY(read_names(layout.doubted())) : NameSet();
-    std::erase_if(waiting, [&](const std::string& name) {
-        return !path_exists(layout.path_of(name)) ||
-               (!options.only.empty() && name != options.only);
-    });
-    if (complete && !waiting.empty()) {
-        said =
-            (list.empty() ? "" : said + "\n") + "Not saved or compared yet: " + *waiting.begin() +
-            (waiting.size() > 1 ? " and others" : "") + "; see: tanist status " + layout.argument();
+    const Json status = status_document(layout);
+    const std::string see = "; see: tanist status " + layout.argument();
+    if (!is_list_complete(layout, status)) {
+        if (const Result<Epoch> led = read_led(layout); !led)
+            return "Not known: " + led.error().message;
+        return "Not known yet: this former primary has not compared its commits with the new one" +
+               see;
     }
-    return print_done({{"database", layout.named()},
-                       {"diverged", list},
-                       {"complete", complete && waiting.empty()}},
-                      said, options.json);
+    const Epoch last = parse_position(text(status, "position")).value_or(Position()).epoch;
+    const bool follows = !at(status, "lag").is_null() && last.value >= number(status, "epoch");
+    if (text(status, "role") == "replica" && last != Epoch(0) && !follows)
+        return "Not known yet: this replica does not follow, so its primary may lack commits" + see;
+    const NameSet doubted = TANIST_TRY(read_names(layout.doubted()));
+    for (const std::string& name : doubted) {
+        if (path_exists(layout.path_of(name)) && (options.only.empty() || name == options.only))
+            return "Not known yet: " + name + " waits to be compared or saved" + see;
+    }
+    return std::string();
+}
+
+Exit print_saved(const Options& options, const Json& list, const std::string& shown) {
+    const std::string doubt = TANIST_TRY(why_list_may_grow(options));
+    const Json json{{"database", Layout(options.target).named()},
+                    {"diverged", list},
+                    {"complete", doubt.empty()}};
+    if (doubt.empty()) return print_done(json, shown, options.json);
+    return print_done(json, list.empty() ? doubt : shown + "\n" + doubt, options.json);
 }
 
 Result<Json> read_saved_databases(const Options& options) {

@@ -56,3 +56,13 @@ def diverged_commits_are_exported_only_after_the_commits_before_them(lab, node):
     lab.must('hold', node('c'), '--release'), eventually(lambda: 'error' not in export())
     with stock('out.db') as out:
         assert ('account', 'open') in out.execute('SELECT tbl, here FROM tanist_row')
+
+
+@for_group_and_single
+def the_diverged_list_of_a_replica_is_not_complete_before_it_meets_the_new_primary(lab, node):
+    add_replica(lab, node), lab.kill('b'), insert(lab.waiting('a/x.db'), 2)  # c confirms
+    lab.kill('a', 'c'), lab.start('b'), lab.fail_over('a', node('b')), lab.stop('b'), lab.start('c')
+    before = lab.must('diverged', 'list', node('c'))
+    lab.start('b'), eventually(lambda: lab.must('diverged', 'list', node('c'))['diverged'])
+    assert not before['complete']
+    eventually(lambda: lab.must('diverged', 'list', node('c'))['complete'])
