@@ -107,6 +107,21 @@ bool are_needed(const std::vector<Member>& missed, const std::vector<Member>& ru
     return !config.manual() && 2 * votes <= config.members.size();
 }
 
+// This node's own apply_delay begins when it follows.
+Status check_appliers(const Site& site, const Member& target, const PolledStatus& said,
+                      const failover::Config& config) {
+    if (said.ack.level != AckLevel::applied || site.settings.apply_delay == 0s) return ok_status();
+    uint32_t appliers = 0;
+    for (size_t i = 0; i < std::min<size_t>(site.control->peers.load(), limits::kMembersMax); ++i) {
+        const PeerReport peer = site.control.peer(i);
+        appliers += peer.state == PeerState::streaming && peer.endpoint != target.endpoint &&
+                    (site.control->late_peers.load() >> i & 1) == 0;
+    }
+    if (appliers >= replicas_needed(said.ack, k_max(config))) return ok_status();
+    return refused(target.name + " would lack replicas for " + to_string(said.ack) +
+                   ", because this node has an apply_delay; first start it without that");
+}
+
 // A successor knows nothing of this node's findings, and its archive would let good bases expire.
 Status check_differences(const Layout& layout, const Control& control, const Member& target,
                          bool may_choose) {
@@ -191,6 +206,7 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         return refused(target.name + " cannot take over: " + said.unfit);
     if (!said.late_database.empty() && may_choose)
         return begun.not_yet(target.name + " has a database that is behind: " + said.late_database);
+    if (!is_leaving()) TANIST_TRY(check_appliers(site_, target, said, voters.config));
     TANIST_TRY(check_differences(site_.layout, site_.control, target, may_choose));
     std::string warning =
         what_successor_lacks(status_document(site_.layout), site_.settings, target.name, said);

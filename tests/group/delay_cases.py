@@ -66,3 +66,11 @@ def the_diverged_list_of_a_replica_is_not_complete_before_it_meets_the_new_prima
     lab.start('b'), eventually(lambda: lab.must('diverged', 'list', node('c'))['diverged'])
     assert not before['complete']
     eventually(lambda: lab.must('diverged', 'list', node('c'))['complete'])
+
+
+@case
+def a_switchover_is_refused_if_only_this_delayed_node_could_confirm_applied(lab):
+    create('a/x.db'), lab.cluster(ack='applied:1', apply_delay='1h')
+    lab.set('b', ack='applied:1'), lab.stop('b'), lab.start('b'), lab.streams('a')
+    assert 'this node has an apply_delay' in str(lab.tanist('switchover', 'a').get('error'))
+    os.mkdir('c', 0o700), lab.start('c'), lab.add('a', 'c'), lab.streams('a', 2), lab.must('switchover', 'a', '--to', 'b')
