@@ -124,10 +124,14 @@ class Replay {
 Result<RestorePlan> restore_into(const HistoryFolder& history, const RestoreTarget& target,
                                  File& out, Progress& progress) {
     Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    std::vector<std::string> remarks;
     for (std::optional<Error> damage;;) {
         Result<RestorePlan> plan = plan_restore(history, catalog, target);
         if (!plan) return damage.value_or(plan.error());
-        if (damage) note(NoteLevel::warning, damage->message + "; an earlier base is taken");
+        if (damage) {
+            remarks.push_back(damage->message + "; an earlier base is taken");
+            note(NoteLevel::warning, remarks.back());
+        }
         Replay replay(history, *plan, out, progress);
         const Status copied = replay.copy_base();
         if (!copied && is_damage(copied.error())) {
@@ -137,6 +141,7 @@ Result<RestorePlan> restore_into(const HistoryFolder& history, const RestoreTarg
         }
         TANIST_TRY(copied);
         TANIST_TRY(replay.replay_logs());
+        plan->remarks.insert(plan->remarks.end(), remarks.begin(), remarks.end());
         return plan;
     }
 }

@@ -46,3 +46,12 @@ def a_restore_remarks_on_a_newer_history_without_a_base(lab):
     lab.must('restore', 'archive', 'b/x.db'), lab.must('init', 'b/x.db'), start(lab, 'b'), commit(lab, 'b', 2, 3), lab.stop('b')
     os.remove(*set(bases()) - set(old))
     assert lab.must('restore', 'archive', 'out')['remarks']
+
+
+@case
+def a_restore_remarks_on_a_damaged_base(lab):
+    create('a/x.db', megabytes=1), lab.must('init', 'a/x.db'), start(lab, 'a', '--base-every', '1s'), lab.wait_archived('a/x.db')
+    commit(lab, 'a', 1), eventually(lambda: len(bases()) > 1), lab.stop('a')
+    with open(max(bases(), key=os.path.getmtime), 'r+b') as base:
+        base.seek(500000), base.write(b'xxxx')
+    assert lab.must('restore', 'archive', 'out')['remarks']

@@ -147,8 +147,10 @@ Result<RestorePlan> plan_dry_run(const HistoryFolder& history, const RestoreTarg
     Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     RestorePlan plan = TANIST_TRY(plan_restore(history, catalog, target));
     while (catalog.lacks_part(plan.base)) {
+        const std::string lost = history.where(plan.base.name());
         std::erase(catalog.bases, plan.base);
         plan = TANIST_TRY(plan_restore(history, catalog, target));
+        plan.remarks.push_back(lost + " has lost a part; an earlier base is taken");
     }
     for (const ArchivedFile& log : plan.logs) {
         for (uint64_t part = catalog.lacks_part(log) ? log.parts : 0; part-- > 0;)
