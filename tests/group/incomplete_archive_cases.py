@@ -55,3 +55,10 @@ def a_restore_remarks_on_a_damaged_base(lab):
     with open(max(bases(), key=os.path.getmtime), 'r+b') as base:
         base.seek(500000), base.write(b'xxxx')
     assert lab.must('restore', 'archive', 'out')['remarks']
+
+
+@case
+def a_dry_run_fails_as_its_restore_does_if_the_history_is_no_group(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a')
+    for words in ['out/'], ['out', '--database', 'x.db']:
+        assert all('single database' in str(lab.tanist('restore', 'archive', *words, *dry)) for dry in ([], ['--dry-run']))

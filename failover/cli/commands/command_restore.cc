@@ -165,6 +165,10 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
     const HistoryFolder& history = span.history;
     const bool is_group = span.origin.database.ends_with(Layout::kPack) || !options.only.empty() ||
                           options.out.ends_with('/');
+    const std::string& database = span.origin.database;
+    if (is_group && !database.empty() && !database.ends_with(Layout::kPack))
+        return refused("that history is of the single database " + database +
+                       "; name a file to write, and no --database");
     const auto accept = [&](const std::string& path) -> Status {
         if (!is_group && span.origin.database.empty()) TANIST_TRY(refuse_pack(path));
         return options.check ? check_integrity(path, unchecked) : ok_status();
