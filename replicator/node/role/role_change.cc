@@ -458,19 +458,11 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
         static_cast<void>(role_.engine()->drain_files(kCapturePatience));
         hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     }
-    const std::string what = "epoch " + std::to_string(role_.file().epoch.value) + " ";
-    TANIST_TRY(audit(
-        site_.layout,
-        {"tanistd", "demote", site_.layout.db,
-         what + (role_.file().superseded_by.value == 0
-                     ? "was given up"
-                     : "was superseded by " + std::to_string(role_.file().superseded_by.value))}));
-    // While the write lock is held, no further commit can follow the last captured one.
-    TANIST_TRY(all_is_captured(*hold));
-    // From here on there is no way back to the engine, so the next steps must find room.
-    TANIST_TRY(check_room_for_role(site_.layout));
+    if (const Status ready = prepare_demotion(*hold, hands_over); !ready) {
+        role_.engine()->keep_open(false);  // or its stop would not be clean, and cause a gap
+        return ready;
+    }
     LogPoint end = role_.engine()->log_end();
-    if (!hands_over) TANIST_TRY(keep_led(site_.layout, end.position.epoch));
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
     mark_pending_ = false;  // the unpacker marks a group's files from now on

@@ -93,6 +93,7 @@ class RoleChange {
     void await_capture();
     Status all_is_captured(WriteHold& hold);
     Result<std::unique_ptr<Log>> open_log() const;
+    Status prepare_demotion(WriteHold& hold, bool hands_over);
     Status save_tail(const Divergence& found);
 
     const Site& site_;

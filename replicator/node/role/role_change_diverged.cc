@@ -1,4 +1,5 @@
-// A replica saves the commits that its primary lacks, and drops them from its log.
+// A former primary logs its last commits. A replica saves those that its primary lacks, and drops
+// them from its log.
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
@@ -10,6 +11,20 @@
 #include "replicator/peer/local/log_options.h"
 
 namespace tanist {
+
+// While the write lock is held, no further commit can follow the last captured one. Afterwards
+// there is no way back to the engine, so the next steps must find room.
+Status RoleChange::prepare_demotion(WriteHold& hold, bool hands_over) {
+    TANIST_TRY(all_is_captured(hold));
+    TANIST_TRY(check_room_for_role(site_.layout));
+    const uint64_t successor = role_.file().superseded_by.value;
+    const std::string what =
+        "epoch " + std::to_string(role_.file().epoch.value) +
+        (successor == 0 ? " was given up" : " was superseded by " + std::to_string(successor));
+    TANIST_TRY(audit(site_.layout, {"tanistd", "demote", site_.layout.db, what}));
+    if (!hands_over) TANIST_TRY(keep_led(site_.layout, role_.engine()->log_end().position.epoch));
+    return role_.engine()->check_wal_is_shared();  // those syncs may have taken long
+}
 
 void RoleChange::save_diverged(const Divergence& found) {
     if (!role_.replica()) return;
