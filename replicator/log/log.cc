@@ -478,11 +478,11 @@ Result<Lsn> Log::end_sync(const LogSync& task, const Status& outcome) {
 Status Log::reset(const LogPoint& base) {
     State& s = *state_;
     if (s.appending) s.drop_append();
-    File made = TANIST_TRY(s.make_segment(kResetName, base, s.options.segment_bytes));
+    File made = TANIST_TRY(s.make_segment(kResetName, base, s.first_bytes()));
     {
         // Readers must leave the old segments before their files are removed.
         std::lock_guard lock(s.mutex);
-        s.segments = {{base, s.options.segment_bytes, kRecordsAt, s.new_form()}};
+        s.segments = {{base, s.first_bytes(), kRecordsAt, s.new_form()}};
         s.published = base;
         s.generation += 1;
         s.drops += 1;

@@ -11,7 +11,6 @@ namespace {
 
 constexpr size_t kSparesMax = 3;
 constexpr size_t kReusedSegments = 8;
-constexpr uint64_t kFirstBytes = 256u << 10;  // of a new log; make_room() allocates the rest
 constexpr uint64_t kWriteAtOnceBytes = 1u << 20;
 constexpr uint64_t kSmallSync = 64u << 10;
 constexpr uint64_t kBlocksAhead = 256u << 10;
@@ -75,7 +74,7 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
 
 Status Log::State::create_first(const LogPoint& base) {
     durable = base.position.lsn;
-    const uint64_t bytes = std::min(kFirstBytes, options.segment_bytes);
+    const uint64_t bytes = first_bytes();
     tail = TANIST_TRY(make_segment(segment_name(base.position.lsn.next()), base, bytes));
     segments = {{base, bytes, kRecordsAt, new_form()}};
     published = finished = base;

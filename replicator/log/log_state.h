@@ -111,6 +111,8 @@ struct Log::State {
     Status adopt(FoundLog&& found);
     Status cut_tail(const FoundLog& found);
     Status drop_spares();
+    // Of the first segment of a log. make_room() allocates the rest.
+    uint64_t first_bytes() const { return std::min<uint64_t>(256u << 10, options.segment_bytes); }
     Status drop_torn(const FoundLog& found);
     Status sync_found(const FoundLog& found);
     Status finish_reset();

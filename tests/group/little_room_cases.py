@@ -20,3 +20,11 @@ def a_former_primary_that_waits_for_room_makes_no_gap(lab):
         eventually(lambda: logged('engine runs') >= runs + 3)
     shows(A, 1, 2)
     assert not lab.must('diverged', 'list', A)['diverged']
+
+
+@case
+def a_former_primary_cuts_its_log_without_room_for_a_second_segment(lab):
+    lab.small_disk('a'), create(A), set_up(lab), lab.kill('b'), lab.connect(A).execute('INSERT INTO ballast VALUES(randomblob(500000))')
+    lab.stop('a'), start(lab, 'b'), lab.fail_over(new=B), insert(lab.connect(B), 2)
+    with full_disk('a'):
+        give_back(12 << 20), start(lab, 'a'), shows(A, 2)
