@@ -94,7 +94,7 @@ class RoleChange {
     Status all_is_captured(WriteHold& hold);
     Result<std::unique_ptr<Log>> open_log() const;
     Status prepare_demotion(WriteHold& hold, bool hands_over);
-    Status save_tail(const Divergence& found);
+    Status save_tail(const Divergence& found, bool& is_saved);
 
     const Site& site_;
     RunningRole& role_;

@@ -28,14 +28,20 @@ Status RoleChange::prepare_demotion(WriteHold& hold, bool hands_over) {
 
 void RoleChange::save_diverged(const Divergence& found) {
     if (!role_.replica()) return;
-    const auto saved = save_tail(found);
+    bool is_saved = false;
+    const Status done = save_tail(found, is_saved);
     auto started = role_.start_replica();
     if (!started) role_.end_daemon_without_role(started.error());
-    if (saved) return;
+    if (done) return;
+    const std::string& why = done.error().message;
+    if (is_saved) {
+        note(NoteLevel::error, "the log keeps its diverged commits", {{"reason", why}});
+        return site_.control.set_problem(
+            Topic::sync, "diverged commits are saved, but the log cannot drop them: " + why);
+    }
     note(NoteLevel::error, "diverged commits are not saved, so nothing is replaced",
-         {{"reason", saved.error().message}});
-    site_.control.set_problem(Topic::sync,
-                              "diverged commits cannot be saved: " + saved.error().message);
+         {{"reason", why}});
+    site_.control.set_problem(Topic::sync, "diverged commits cannot be saved: " + why);
 }
 
 Result<std::unique_ptr<Log>> RoleChange::open_log() const {
@@ -45,7 +51,7 @@ Result<std::unique_ptr<Log>> RoleChange::open_log() const {
 
 // The log keeps the records until they are saved. Without a proved common record it keeps them
 // until the sync is installed: some may be confirmed commits, which this node's vote must protect.
-Status RoleChange::save_tail(const Divergence& found) {
+Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
     role_.stop(Nanos(0));
     auto opened = open_log();
     const Status read = opened ? (*opened)->check(found.common.position.lsn.next(), Lsn(UINT64_MAX))
@@ -98,6 +104,7 @@ Status RoleChange::save_tail(const Divergence& found) {
                     "two promotions did not know of each other, and that of " + found.primary +
                         " counts; see: tanist diverged list");
     }
+    is_saved = true;
     return cuts ? drop_diverged_tail(site_.layout, std::move(log), found.common) : ok_status();
 }
 
