@@ -299,7 +299,9 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
     const UtcTime now = utc_now();
     clock_.set_keep(keep_);
     const UtcTime horizon = clock_.horizon(found.catalog, now, boot_now());
-    if (expires) TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_));
+    const UtcTime store_time = clock_.store_time(found.catalog, boot_now());
+    if (expires)
+        TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_, store_time));
     if (expires) surveys_ = 0;
     if (!found.latest) return ok_status();
     const std::vector<HistoryFolder> histories = TANIST_TRY(history_.siblings());

@@ -71,6 +71,12 @@ UtcTime RetentionClock::horizon(const std::vector<HistorySpan>& spans, UtcTime t
     return present - keep_;
 }
 
+UtcTime RetentionClock::store_time(const Catalog& recent, Instant now) {
+    if (std::exchange(last_written_, recent.last_written) != recent.last_written)
+        last_written_seen_ = now;
+    return last_written_ + std::chrono::floor<std::chrono::milliseconds>(now - last_written_seen_);
+}
+
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now) {
     Catalog kept;
@@ -103,7 +109,7 @@ Status check_base(const HistoryFolder& history, const ArchivedFile& base, Damage
 
 // Only a full listing proves that a part belongs to no file.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
-                      UtcTime now, DamagedBases& damaged) {
+                      UtcTime now, DamagedBases& damaged, UtcTime store_time) {
     const bool has_old_base =
         recent.bases.size() > 1 && (recent.bases[1].time <= horizon || recent.bases[1].time > now);
     if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty() &&
@@ -111,7 +117,7 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
         return ok_status();
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     // The store dates the parts, and its clock may be behind.
-    const UtcTime stores_now = std::min(now, catalog.last_written);
+    const UtcTime stores_now = std::min(now, std::max(store_time, catalog.last_written));
     TANIST_TRY(remove_unfinished(history, catalog, stores_now - kAbandonedAfter));
     const Catalog usable = catalog.complete(damaged);
     Result<RestorePlan> oldest = plan_restore(history, usable, horizon);

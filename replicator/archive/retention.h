@@ -21,11 +21,15 @@ class RetentionClock {
     // The horizon that the ends of `spans` prove. A machine that is replaced daily has no old file
     // of its own, and its clock never runs long enough.
     UtcTime horizon(const std::vector<HistorySpan>& spans, UtcTime today) const;
+    // The store's clock shows at least this time. That clock goes on if a full store takes nothing.
+    UtcTime store_time(const Catalog& recent, Instant now);
 
   private:
     std::chrono::milliseconds keep_;
     std::optional<UtcTime> booted_;  // by the last reading
     Instant steady_since_;
+    UtcTime last_written_;
+    Instant last_written_seen_;
 };
 
 // The files that are not needed if `oldest` is the plan for `horizon`: bases first, then log files
@@ -33,10 +37,10 @@ class RetentionClock {
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now);
 // Removes the expired files, and files that have been unfinished for an hour. That hour must also
-// lie before the store's newest object. `recent` is a listing of `history`. The base that replaces
-// the expired files must pass check_base() first.
+// lie before `store_time` or the store's newest object. `recent` is a listing of `history`. The
+// base that replaces the expired files must pass check_base() first.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
-                      UtcTime now, DamagedBases& damaged);
+                      UtcTime now, DamagedBases& damaged, UtcTime store_time = {});
 // Reads the whole base. corrupt: it is added to `damaged`.
 Status check_base(const HistoryFolder& history, const ArchivedFile& base, DamagedBases& damaged);
 Status remove_history(const HistoryFolder& history);

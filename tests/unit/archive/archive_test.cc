@@ -238,6 +238,16 @@ TEST_CASE_FIXTURE(Archive,
     CHECK(path_exists(part + ".txt"));
 }
 
+TEST_CASE("retention: the clock of a store goes on while it takes no write") {
+    RetentionClock watched(100s);
+    Catalog listed;
+    listed.last_written = at(50);
+    CHECK(watched.store_time(listed, Instant() + 10s) == at(50));
+    CHECK(watched.store_time(listed, Instant() + 70s) == at(110));
+    listed.last_written = at(90);
+    CHECK(watched.store_time(listed, Instant() + 80s) == at(90));
+}
+
 TEST_CASE_FIXTURE(Archive, "retention: a clock that jumps is believed when it has lasted") {
     commit("a");
     RetentionClock watched(100s);
