@@ -103,7 +103,8 @@ class Planner {
         for (const auto& [unused, mark] : found) {
             if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
         }
-        if (!unread.empty()) chosen.remarks.push_back("Not needed for that time: " + unread);
+        if (!unread.empty())
+            chosen.remarks.push_back("A later file matters only if a clock was wrong: " + unread);
         // A quiet database gets a base long after its last record.
         if (chosen.base.time > wanted && chosen.base.last.position != chosen.target)
             chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
@@ -127,8 +128,10 @@ class Planner {
     }
 
   private:
-    // True if a timeline before this one ends after that time.
+    // True if each file of this timeline ends after that time, and so does an earlier timeline.
     bool follows_time(const Timeline& timeline, UtcTime time) const {
+        if (std::ranges::any_of(timeline.logs, [&](auto* file) { return file->time <= time; }))
+            return false;
         return std::any_of(&timeline + 1, timelines_.data() + timelines_.size(), [&](auto& one) {
             return !one.is_branch && one.logs.back()->time > time;
         });

@@ -62,3 +62,14 @@ def a_dry_run_fails_as_its_restore_does_if_the_history_is_no_group(lab):
     set_up(lab), commit(lab, 'a', 1), lab.stop('a')
     for words in ['out/'], ['out', '--database', 'x.db']:
         assert all('single database' in str(lab.tanist('restore', 'archive', *words, *dry)) for dry in ([], ['--dry-run']))
+
+
+@case
+def a_restore_to_a_time_passes_over_no_damage_in_the_timeline_of_that_time(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a')
+    with lab.wrong_clock(3600):
+        start(lab, 'a'), lab.program('a/x.db', 'INSERT INTO t VALUES(2)'), lab.wait_archived('a/x.db'), lab.processes[-1].kill(), lab.stop('a')
+    run('a/x.db', 'INSERT INTO t VALUES(3)'), start(lab, 'a'), commit(lab, 'a', 4, 5)
+    then, earlier = lab.must('restore', 'archive', '--dry-run')['time'], set(glob.glob('archive/*/log/*'))
+    commit(lab, 'a', 6), lab.stop('a'), [os.truncate(path, 70) for path in set(glob.glob('archive/*/log/*')) - earlier]
+    assert 'error' in lab.tanist('restore', 'archive', 'out', '--to-time', then)
