@@ -122,11 +122,10 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     const size_t equal = files.names.size() - files.differing.size();
     std::map<std::string, std::string> locked;
     for (const std::string& name : files.locked) locked.insert(files.differing.extract(name));
-    // A file that waits for its update is only behind.
+    // Such a file may be only behind, or damaged, too.
     for (const auto& [name, sentence] : read_group_problems(layout)) {
-        if (engine_lives(layout.ship_lock()) && follows_pack(layout, name) &&
-            files.differing.erase(name) != 0)
-            locked[name] = sentence;
+        if (files.differing.contains(name) && follows_pack(layout, name))
+            files.differing[name] += "; its update waits: " + sentence;
     }
     const Json json{{"compared", files.names.size() - locked.size()},
                     {"differing", files.differing},

@@ -32,8 +32,8 @@ def a_backup_of_a_group_is_complete_beside_a_file_that_a_promotion_has_left_behi
 
 
 @case
-def verify_does_not_compare_a_database_that_waits_for_a_lock(lab):
+def verify_says_why_a_database_that_differs_gets_no_update(lab):
     create('a/x.db'), lab.cluster()
     with lab.write_lock('b/x.db'):
         insert(lab.waiting('a/x.db'), 1), eventually(lambda: lab.databases('b')['problems'])
-        assert subprocess.run([lab.build + '/tanist', 'verify', 'b'], capture_output=True).returncode == 4
+        assert 'its update waits' in str(lab.tanist('verify', 'b'))
