@@ -291,8 +291,7 @@ Status FileCopy::save(FileView& view, uint64_t room_after) {
     add_range(all, 0, view.pages());
     TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
     doubted_ = false;
-    known_.change =
-        0;  // or is_taken_back() would ask for another copy, if the write must be repeated
+    known_.change = 0;  // so that a repeated write makes no second copy
     note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", path}});
     return ok_status();
 }

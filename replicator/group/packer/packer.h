@@ -1,8 +1,8 @@
 // This folder has the packer, which runs on a group's primary.
 //
-// There the files are the truth, and the packer makes the pack equal to them. It
-// works in rounds. A round takes one step for each file that has changed, in one transaction of the
-// pack. A file that does not change costs an entry in the ledger and nothing else.
+// There the files are the truth, and the packer makes the pack equal to them. It works in rounds. A
+// round takes one step for each file that has changed, in one transaction of the pack. A file that
+// does not change costs an entry in the ledger and nothing else.
 //
 // The packer has one thread, and a Worker for comparisons and for pages that are not cached. Each
 // overdue read keeps a thread. At most four more serve checkpoints, recoveries, saves and
