@@ -129,19 +129,22 @@ Status refuse_unreplaced_file(const Layout& layout, const std::string& name) {
                    "it after the sync, and drop nothing before");
 }
 
-// A held or delayed replica may still lack commits that both histories have.
+// A held or delayed replica may still lack commits that both histories have. That lasts for a
+// moment after a release, too.
 Status refuse_before_fork(const Layout& layout) {
     const Json status = status_document(layout);
-    if (!at(status, "late").is_object() || !path_exists(layout.diverged())) return ok_status();
+    if (text(status, "role") != "replica" || !path_exists(layout.diverged())) return ok_status();
     const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     const std::vector<std::string> names = TANIST_TRY(list_directory(layout.diverged()));
     for (const std::string& name : names) {
         const Result<Json> facts = read_facts(layout.diverged() + "/" + name + "/facts", name);
         const auto common = parse_position(facts ? text(*facts, "common") : "");
-        if (!last || !common || last->done.position >= *common) continue;
-        return refused(layout.named() + " is held or delayed, and has not reached " +
-                       to_string(*common) +
-                       ", so the export would be wrong; repeat it later, and drop nothing before");
+        if (!last || !common || last->done.position >= *common ||
+            number(status, "applied") >= common->lsn.value)
+            continue;
+        return refused(layout.named() + " has not applied the commits up to " + to_string(*common) +
+                       ", as when it is held or delayed, so the export would be wrong; repeat it "
+                       "later, and drop nothing before");
     }
     return ok_status();
 }
