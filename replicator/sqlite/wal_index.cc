@@ -201,7 +201,7 @@ void clear_backfill_attempted(volatile void* region0) {
 }
 
 // A group's other databases wait for this call, and one commit may have millions of frames. A radix
-// sort needs less time and memory than a hash table, and keeps each page's newest frame first.
+// sort is several times as fast as a hash table, and keeps each page's newest frame first.
 void NewestFrames::add_earlier(uint32_t frame, std::span<const uint32_t> pgnos) {
     entries_.reserve(entries_.size() + pgnos.size());
     for (auto i = static_cast<uint32_t>(pgnos.size()); i > 0; --i)
