@@ -279,7 +279,7 @@ void ApplyLoop::update_files_briefly(Lsn installed) {
         pause_for(std::clamp<Nanos>(unpacker_->until_due(), 0ns, 5ms));
 }
 
-// A pack that its log has left gets no unpacker: that would end the doubt of its diverged files.
+// After a cut of the log, an unpacker would find the diverged files equal, and end their doubt.
 void ApplyLoop::install_failed(const Error& error, bool had_unpacker) {
     const Result<std::optional<Intent>> intent = intent_.read();
     shared_.installing.store(!intent || (*intent && (*intent)->syncing));

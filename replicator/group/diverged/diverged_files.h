@@ -1,7 +1,7 @@
 // This folder decides which databases of a group are saved for `tanist diverged list`.
 //
-// A database is saved from the pack before a sync replaces that, or else from its file before the
-// unpacker overwrites that. Layout::doubted() names the files of the second kind.
+// Usually a node copies each database out of its pack, before a sync replaces the pack. Otherwise
+// Layout::doubted() names the database, and the unpacker copies the file before the next write.
 #pragma once
 
 #include <functional>
@@ -13,9 +13,9 @@ namespace tanist {
 // The end of a node's log, which its primary lacks.
 struct DivergedPack {
     uint64_t transactions = 0;
-    // If the pack lacks some of them, this writes a complete pack to a path, and returns true.
+    // If the pack lacks a transaction, this writes a complete pack to a path, and returns true.
     std::function<Result<bool>(const std::string& path)> copy_complete;
-    // The log will lose them. So no unpacker runs before a sync has replaced the pack's state.
+    // The log will drop the transactions. So no unpacker runs before a sync has replaced the pack.
     bool is_cut = false;
 };
 
