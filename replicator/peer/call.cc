@@ -1,5 +1,6 @@
 #include "replicator/peer/call.h"
 
+#include "replicator/base/text/host_port.h"
 #include "replicator/wire/address/resolver.h"
 
 namespace tanist {
@@ -32,8 +33,12 @@ Result<Body> Call::wait(Nanos patience, const std::string& silent) {
             return Error{Errc::refused, endpoint_ + ": " + refused->text};
         }
     }
-    const std::string unresolved = resolve(endpoint_).failure;
-    return Error{Errc::unreachable, unresolved.empty() ? silent : unresolved};
+    const Resolved found = resolve(endpoint_);
+    if (!found.failure.empty()) return Error{Errc::unreachable, found.failure};
+    if (found.is_final || found.endpoints.empty() || !HostPort(found.endpoints[0]).is_ipv6())
+        return Error{Errc::unreachable, silent};
+    return Error{Errc::unreachable,
+                 silent + "; that name has only IPv6 addresses, so its node must listen on [::]"};
 }
 
 }  // namespace tanist

@@ -14,8 +14,7 @@ namespace tanist {
 void set_common(zmq::socket_t& socket);
 // For outgoing connections. They are established in the background.
 zmq::socket_t make_connector(zmq::context_t& context, const std::string& endpoint);
-// Enables IPv6 for an address in brackets. Host names stay with IPv4: libzmq tries only one address
-// of a name, and a peer on 0.0.0.0 would refuse an IPv6 one.
+// Enables IPv6 for an address in brackets.
 void allow_address_of(zmq::socket_t& socket, const std::string& endpoint);
 // For ipc endpoints: admits only processes of our user and of root.
 void let_in_our_user(zmq::socket_t& socket);

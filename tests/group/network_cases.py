@@ -31,9 +31,11 @@ def name_server(delay=0):
     def serve():
         for query, asker in iter(lambda: server.recvfrom(512), None):
             if (address := addresses.get(chr(query[13]))) is not None:
-                record = b'\xc0\x0c\0\1\0\1\0\0\0\0\0\4' + socket.inet_aton(address) if address else b''
+                question, (kind, family) = query[12:query.index(0, 12) + 5], (28, socket.AF_INET6) if ':' in address else (1, socket.AF_INET)
+                data = socket.inet_pton(family, address) if address and question[-3] == kind else b''
+                record = data and b'\xc0\x0c' + question[-4:] + bytes(5) + bytes([len(data)]) + data
                 head = query[:2] + b'\x81\x80\0\1\0' + bytes([bool(record)]) + bytes(4)
-                threading.Timer(delay, server.sendto, (head + query[12:query.index(0, 12) + 5] + record, asker)).start()
+                threading.Timer(delay, server.sendto, (head + question + record, asker)).start()
     in_background(serve)
     try:
         yield addresses
@@ -41,9 +43,12 @@ def name_server(delay=0):
         LIBC.umount2(b'/etc/resolv.conf', MNT_DETACH)
 
 
-def named_cluster(lab, nodes, *options, **settings):
+def named_cluster(lab, nodes, *options, listen=None, **settings):
+    """`listen` replaces the host on which each node listens."""
     def start(node):
-        with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=f'tcp://{node}.test:' + lab.endpoint(node).split(':')[2]):
+        port = (endpoint := lab.endpoint)(node).split(':')[2]
+        with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=f'tcp://{node}.test:{port}'), \
+                unittest.mock.patch.object(lab, 'endpoint', lambda _: f'tcp://{listen}:{port}' if listen else endpoint(node)):
             Groups.start(lab, node)
     lab.start = start
     keyed_cluster(lab, nodes, *options, **settings)
@@ -62,8 +67,28 @@ def a_name_without_an_address_is_reported_and_a_new_one_is_followed_on_the_netwo
     with name_server() as addresses:
         named_cluster(lab, 'ab'), lab.kill('a'), (right := addresses['b']), addresses.update(b=''), lab.start('a')
         says = lambda words: eventually(lambda: words in str(lab.must('status', 'a')['replicas']))
-        says('no IPv4 address was found for b.test'), addresses.update(b='127.0.0.2')
+        says('no address was found for b.test'), addresses.update(b='127.0.0.2')
         says('does not answer'), addresses.update(b=right), lab.streams('a')
+
+
+def take_ipv6_addresses(addresses):
+    if not os.path.exists('/proc/net/if_inet6') or '0' * 31 + '1' not in open('/proc/net/if_inet6').read():
+        raise Skipped('it needs IPv6')
+    addresses.update(dict.fromkeys(addresses, '::1'))
+
+
+@case
+def names_with_only_ipv6_addresses_replicate_and_elect_on_the_network(lab):
+    with name_server() as addresses:
+        take_ipv6_addresses(addresses), named_cluster(lab, 'abc', *AUTOMATIC, listen='[::1]', ack='durable:1')
+        eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3), takes_writes(lab, 'a'), lab.kill('a')
+        eventually(lambda: any(not failure(lab.connect(node + '/x.db'), 'INSERT INTO t VALUES(1)') for node in 'bc'))
+
+
+@case
+def a_node_with_an_ipv6_name_is_told_where_to_listen_on_the_network(lab):
+    with name_server() as addresses, unittest.TestCase().assertRaisesRegex(AssertionError, r'must listen on \[::]'):
+        take_ipv6_addresses(addresses), named_cluster(lab, 'ab')
 
 
 @case

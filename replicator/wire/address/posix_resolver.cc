@@ -21,8 +21,8 @@ constexpr Nanos kLongPatience = 6s;  // glibc asks its second name server after 
 constexpr Nanos kShortPatience = 250ms;
 
 struct HostName {
-    std::vector<in_addr> addresses;
-    int error = 0;  // of the last getaddrinfo()
+    std::vector<std::string> addresses;  // as in an endpoint
+    int error = 0;                       // of the last getaddrinfo()
     bool is_looked_up = false;
     Instant began, ended;  // of the last lookup; zero: none
 };
@@ -51,26 +51,41 @@ bool has_host_name(const std::string& endpoint) {
            ::inet_pton(AF_INET, parts.host.c_str(), &address) != 1;
 }
 
-void look_up(HostNames& names, const std::string& host, HostName& name) noexcept {
+// Returns the result of getaddrinfo().
+int find_addresses(const std::string& host, int family, std::vector<std::string>& out) noexcept {
     addrinfo hints{};
-    hints.ai_family = AF_INET;
+    hints.ai_family = family;
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
+    int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
+    if (error != 0) return error;
+    try {
+        for (const addrinfo* one = found; one != nullptr && error == 0; one = one->ai_next) {
+            char text[NI_MAXHOST] = {};
+            error = ::getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, nullptr, 0,
+                                  NI_NUMERICHOST);
+            out.push_back(family == AF_INET6 ? std::string("[").append(text) + "]" : text);
+        }
+    } catch (const std::bad_alloc&) {
+        error = EAI_MEMORY;
+    }
+    ::freeaddrinfo(found);
+    return error;
+}
+
+// A peer on 0.0.0.0 refuses IPv6, and would pass for a dead one. So only a name that surely has no
+// IPv4 address stands for its IPv6 addresses.
+void look_up(HostNames& names, const std::string& host, HostName& name) noexcept {
+    std::vector<std::string> addresses;
+    int error = find_addresses(host, AF_INET, addresses);
+    if (error == EAI_NONAME || error == EAI_NODATA || error == EAI_ADDRFAMILY)
+        error = find_addresses(host, AF_INET6, addresses);
     const std::lock_guard lock(names.mutex);
     name.error = error;
     name.is_looked_up = false;
     name.ended = boot_now();
     names.lookup_ended.notify_all();
-    if (error != 0) return;
-    name.addresses.clear();
-    try {
-        for (const addrinfo* one = found; one != nullptr; one = one->ai_next)
-            name.addresses.push_back(reinterpret_cast<const sockaddr_in*>(one->ai_addr)->sin_addr);
-    } catch (const std::bad_alloc&) {
-        name.error = EAI_MEMORY;
-    }
-    ::freeaddrinfo(found);
+    if (error == 0) name.addresses = std::move(addresses);
 }
 
 // Requires: names.mutex.
@@ -112,15 +127,11 @@ Resolved resolve(const std::string& endpoint) {
     const std::lock_guard lock(names.mutex);
     const HostName& name = refresh(names, parts.host);
     Resolved resolved;
-    for (const in_addr& address : name.addresses) {
-        char text[INET_ADDRSTRLEN] = {};
-        ::inet_ntop(AF_INET, &address, text, sizeof text);
-        resolved.endpoints.push_back(std::string("tcp://") + text + ":" + parts.port);
-    }
+    for (const std::string& address : name.addresses)
+        resolved.endpoints.push_back("tcp://" + address + ":" + parts.port);
     if (name.addresses.empty() && name.error != 0) {
-        resolved.failure =
-            "no IPv4 address was found for " + parts.host + " (" + ::gai_strerror(name.error) +
-            "); check the name and the name server, or write an IPv6 address in brackets";
+        resolved.failure = "no address was found for " + parts.host + " (" +
+                           ::gai_strerror(name.error) + "); check the name and the name server";
     }
     return resolved;
 }

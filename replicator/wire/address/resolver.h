@@ -13,9 +13,10 @@
 namespace tanist {
 
 struct Resolved {
-    std::vector<std::string> endpoints;  // with IPv4 addresses, best first; empty: none is known
-    std::string failure;                 // why none is known; "": the first lookup still runs
-    bool is_final = false;               // the endpoint has no host name
+    // With the name's IPv4 addresses, or else its IPv6 addresses, best first. Empty: none is known.
+    std::vector<std::string> endpoints;
+    std::string failure;    // why none is known; "": the first lookup still runs
+    bool is_final = false;  // the endpoint has no host name
 };
 
 // Never waits. Begins a lookup if the last one has ended a while ago. An endpoint without a host
