@@ -64,8 +64,7 @@ Result<std::string> save_at_log_end(const ReplicaShared& shared) {
 // Copies each database of the pack to Layout::removed(). Which ones the sync changes is not known
 // yet.
 Result<std::string> save_group(const SqliteApi& api, const Layout& layout) {
-    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
-    TANIST_TRY(pack->begin_read());
+    const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     const std::vector<std::string> names = TANIST_TRY(pack->names());
     for (const std::string& name : names) {
         TANIST_TRY(check_name(name));

@@ -311,14 +311,13 @@ Nanos Packer::compare_pages() {
     if (const Instant due = std::max(comparison_.due(), comparison_due_); now < due)
         return due - now;
     comparison_began_ = now;
-    Result<std::unique_ptr<Pack>> opened = Pack::open(api_, layout_.db);
-    const Status begun = opened ? (*opened)->begin_read() : opened.error();
-    const std::shared_ptr<Pack> pack = begun ? std::move(*opened) : nullptr;
+    Result<std::unique_ptr<Pack>> opened = Pack::open_to_read(api_, layout_.db);
+    const std::shared_ptr<Pack> pack = opened ? std::move(*opened) : nullptr;
     do {
-        begun ? compare_step(pack) : comparison_.postpone(begun.error());
+        pack ? compare_step(pack) : comparison_.postpone(opened.error());
         if (overdue_comparison_.valid()) return kComparisonLongest;
         close_compared_views();
-    } while (comparison_.due() <= now && !(begun && pack->failed()) &&
+    } while (comparison_.due() <= now && !(pack && pack->failed()) &&
              boot_now() - now < kComparisonLongest);
     pause();
     return comparison_due_ - boot_now();
@@ -396,8 +395,8 @@ void Packer::resume_comparison() {
 // Runs between the rounds. The next round meets any error of the pack, and reports it.
 std::map<std::string, PackedFile> Packer::find_removed_wals() const {
     std::map<std::string, PackedFile> found;
-    const auto pack = Pack::open(api_, layout_.db);
-    if (!pack || !(*pack)->begin_read()) return found;
+    const auto pack = Pack::open_to_read(api_, layout_.db);
+    if (!pack) return found;
     std::optional<UsersOfRemovedWals> users;
     const auto names = (*pack)->names_with_awaited_wal();
     for (const std::string& name : names ? *names : std::vector<std::string>()) {
@@ -425,8 +424,8 @@ void Packer::spare_removed_wals(std::vector<std::string>& to_mark) {
 // that the file never had. But a kill may come before the pack records a catch-up. So a file that
 // has changed stays the truth, and the pack's state of it is saved.
 Status Packer::complete_behind() {
-    const auto pack = Pack::open(api_, layout_.db);
-    if (!pack || !(*pack)->begin_read()) return ok_status();  // the first round reports it
+    const auto pack = Pack::open_to_read(api_, layout_.db);
+    if (!pack) return ok_status();  // the first round reports it
     const size_t listed = behind_.size();
     for (const auto& [name, known] : ledger_.files()) {
         if (!known.marked || behind_.contains(name)) continue;

@@ -215,8 +215,8 @@ Status Unpacker::open_pack() {
 Status Unpacker::renew_pack(bool is_lent) {
     if (!is_lent && !pack_->failed()) return ok_status();
     if (!is_lent && !is_damage(failure_)) return failure_;
-    pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
-    return pack_->begin_read();
+    pack_ = TANIST_TRY(Pack::open_to_read(api_, layout_.db));
+    return ok_status();
 }
 
 Status Unpacker::unpack(Lsn applied) {

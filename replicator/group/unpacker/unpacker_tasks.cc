@@ -54,8 +54,7 @@ Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCo
                               Nanos for_readers, bool closes) {
     copy.write_back(UINT64_MAX);
     if (copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
-    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
-    TANIST_TRY(pack->begin_read());
+    const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     return update_copy(copy, *pack, UINT64_MAX, closes);
 }
 
