@@ -489,11 +489,15 @@ void FileCopy::close() {
     if (stamp && stamp->inode != known_.place.stamp.inode) static_cast<void>(remove_wal_of(path_));
 }
 
+// The first try is not checked: a file system may compress, or report no size.
+Status FileCopy::check_room_for_retry(const PackedFile& packed) const {
+    if (!did_not_fit_) return ok_status();
+    return check_room(path_, uint64_t{packed.pages} * packed.page_bytes, directory_of(path_));
+}
+
 Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     known_ = {.place = {}, .life = packed.life};
-    // The first try is not checked: a file system may compress, or report no size.
-    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
-    if (did_not_fit_) TANIST_TRY(check_room(path_, bytes, directory_of(path_)));
+    TANIST_TRY(check_room_for_retry(packed));
     Status filled = ok_status();
     // A reader that came too early has made an empty file. If that were replaced, the reader would
     // delete the new file's WAL, as SQLite does beside an empty database.
@@ -520,8 +524,7 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
 
 // Readers find the former file until the new one is complete.
 Status FileCopy::replace(Pack& pack, const PackedFile& packed, const std::string& folder) {
-    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
-    if (did_not_fit_) TANIST_TRY(check_room(path_, bytes, directory_of(path_)));
+    TANIST_TRY(check_room_for_retry(packed));
     const Status written = write_new_file(path_, false, [&](File& file) {
         const Status filled = fill_from_pack(pack, packed, true, file);
         return filled ? make_way(folder) : filled;

@@ -59,6 +59,7 @@ class FileCopy {
     void check_content(uint32_t page_bytes, const LastChanges::Read& read);
     void check_open_content();
     Status record_closed(const PackedFile& packed);
+    Status check_room_for_retry(const PackedFile& packed) const;
     Status create(Pack& pack, const PackedFile& packed);
     Status replace(Pack& pack, const PackedFile& packed, const std::string& folder);
     Status make_way(const std::string& folder);
