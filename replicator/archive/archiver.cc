@@ -221,10 +221,11 @@ Status Archiver::archive_log() {
         const bool writes = after_->lsn < end;
         if (writes) {
             TANIST_TRY(pause(Nanos(0)));
-            auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
+            auto file = write_log_file(history_, *reader, *after_, end, next_sequence());
             if (!file && log.is_lost(file.error(), after_->lsn.next(), end)) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
-                file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
+                file =
+                    write_log_file(history_, *reader, *after_, after_->lsn.next(), next_sequence());
                 broken = true;
             }
             if (!file) return std::move(file).error();
@@ -239,6 +240,12 @@ Status Archiver::archive_log() {
         publish();
     }
     return ok_status();
+}
+
+// Files that the archive lacks now may come back, as from a former disk. The LSN keeps them behind.
+uint64_t Archiver::next_sequence() {
+    sequence_ = std::max(sequence_ + 1, after_->lsn.next().value);
+    return sequence_;
 }
 
 bool Archiver::has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known) {

@@ -1,4 +1,6 @@
 """An archive lacks files, and `restore` says what is left."""
+import shutil
+
 from archive_cases import bases, commit, restored, set_up, start
 from groups import *
 
@@ -73,3 +75,14 @@ def a_restore_to_a_time_passes_over_no_damage_in_the_timeline_of_that_time(lab):
     then, earlier = lab.must('restore', 'archive', '--dry-run')['time'], set(glob.glob('archive/*/log/*'))
     commit(lab, 'a', 6), lab.stop('a'), [os.truncate(path, 70) for path in set(glob.glob('archive/*/log/*')) - earlier]
     assert 'error' in lab.tanist('restore', 'archive', 'out', '--to-time', then)
+
+
+def copy_into(target, source):
+    shutil.copytree(source, target, dirs_exist_ok=True)
+
+
+@case
+def old_files_that_are_copied_into_a_new_archive_hide_no_later_commits(lab):
+    set_up(lab), commit(lab, 'a', *range(5)), lab.stop('a'), os.rename('archive', 'old')
+    start(lab, 'a'), commit(lab, 'a', 100), copy_into('archive', 'old')
+    assert restored(lab)[-1] == 100
