@@ -70,10 +70,11 @@ Status Archiver::maintain_bases() {
         return invalid(doubt + ", so no file expires, and only a gap gets a new base");
     }
     Nanos patience = patience_for_replicas();
-    const bool offered = !found.catalog.offers.empty();
+    const std::vector<ArchivedFile> offers = found.open_offers();
+    const bool offered = !offers.empty();
     if (offered) base_is_due_ = true;
     Result<bool> accepted = true;
-    for (const ArchivedFile& offer : found.catalog.offers) {
+    for (const ArchivedFile& offer : offers) {
         if (accepted) accepted = judge_offer(found.catalog, offer);
         if (accepted && !*accepted) patience = Nanos(0);
     }
@@ -138,6 +139,9 @@ Result<bool> Archiver::judge_offer(const Catalog& catalog, const ArchivedFile& o
         note(NoteLevel::error, "a replica's base differs from this database and is not used",
              {{"page", std::to_string(wrong->value)},
               {"remedy", "tanist verify " + shell_word(options_.db)}});
+    } else if (!wrong) {
+        note(NoteLevel::warning, "a replica's base cannot be checked and is not used",
+             {{"file", offer.name()}, {"reason", wrong.error().message}});
     }
     if (!accepted) TANIST_TRY(history_.remove(offer));
     TANIST_TRY(history_.remove(hashes));

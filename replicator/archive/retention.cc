@@ -23,7 +23,8 @@ UtcTime latest_shown(const Catalog& catalog, UtcTime limit) {
     return UtcTime();
 }
 
-Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, UtcTime before) {
+Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, UtcTime before,
+                         UtcTime horizon) {
     const auto is_old = [&](const StoredObject& object) { return object.written < before; };
     for (const uint64_t id : catalog.unfinished()) {
         const std::vector<StoredObject>& parts = catalog.parts.at(id);
@@ -31,10 +32,15 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
         for (const StoredObject& part : parts) TANIST_TRY(history.remove("part/" + part.name));
     }
     // Remove an offer before its hashes: without them it counts as accepted.
-    for (const auto* files : {&catalog.offers, &catalog.hashes}) {
-        for (const ArchivedFile& file : *files) {
-            if (file.time < before) TANIST_TRY(history.remove(file));
-        }
+    std::set<uint64_t> needed;
+    for (const ArchivedFile& offer : catalog.offers) {
+        if (offer.time < (catalog.is_superseded(offer) ? horizon : before))
+            TANIST_TRY(history.remove(offer));
+        else
+            needed.insert(offer.sequence);
+    }
+    for (const ArchivedFile& file : catalog.hashes) {
+        if (file.time < before && !needed.contains(file.id)) TANIST_TRY(history.remove(file));
     }
     for (const StoredObject& object : catalog.temporary) {
         if (is_old(object)) TANIST_TRY(history.remove(object.name));
@@ -118,7 +124,7 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     // The store dates the parts, and its clock may be behind.
     const UtcTime stores_now = std::min(now, std::max(store_time, catalog.last_written));
-    TANIST_TRY(remove_unfinished(history, catalog, stores_now - kAbandonedAfter));
+    TANIST_TRY(remove_unfinished(history, catalog, stores_now - kAbandonedAfter, horizon));
     const Catalog usable = catalog.complete(damaged);
     Result<RestorePlan> oldest = plan_restore(history, usable, horizon);
     // If the horizon lies in a gap, the state before the gap may have lasted until then.
@@ -140,7 +146,7 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
 
 Status remove_history(const HistoryFolder& history) {
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
-    TANIST_TRY(remove_unfinished(history, catalog, UtcTime::max()));
+    TANIST_TRY(remove_unfinished(history, catalog, UtcTime::max(), UtcTime::max()));
     for (const ArchivedFile& file : catalog.bases) TANIST_TRY(history.remove(file));
     for (const ArchivedFile& file : catalog.logs) TANIST_TRY(history.remove(file));
     TANIST_TRY(history.remove("origin"));
