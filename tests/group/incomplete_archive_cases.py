@@ -89,6 +89,14 @@ def old_files_that_are_copied_into_a_new_archive_hide_no_later_commits(lab):
 
 
 @case
+def the_doctor_fails_an_archive_that_was_put_back_beside_a_running_engine(lab):
+    set_up(lab), lab.stop('a'), start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), copy_into('old', 'archive')  # its next survey is far off
+    lab.connect('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(20000000))'), lab.wait_archived('a/x.db')
+    shutil.rmtree('archive'), os.rename('old', 'archive')
+    assert 'has lost the commits' in str(lab.tanist('doctor', 'a/x.db'))
+
+
+@case
 def hashes_that_come_back_from_a_mirror_delete_no_base_of_an_archive(lab):
     set_up(lab), commit(lab, 'a', 1), lab.stop('a'), start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), (before := bases())
     start(lab, 'b', '--base-every', '200ms'), lab.add('a/x.db', 'b'), (offer := eventually(lambda: set(bases()) - set(before)).pop())

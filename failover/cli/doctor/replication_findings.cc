@@ -241,7 +241,8 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
 }
 
 // Asks the archive itself, so it needs no engine. This user may lack the daemon's credentials.
-void find_restore(const Layout& layout, const NodeFile& node, const LastChange& last,
+// `archived`: what a running engine has said before this call.
+void find_restore(const Layout& layout, const NodeFile& node, const LastChange& last, Lsn archived,
                   Findings& findings) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings || !settings->archive.location) return;
@@ -257,6 +258,11 @@ void find_restore(const Layout& layout, const NodeFile& node, const LastChange& 
         return findings.fails("restore",
                               archive + " lacks the commits after " + to_string(plan->target),
                               engine_command(layout));
+    }
+    if (plan && plan->target.lsn < archived) {
+        return findings.fails(
+            "restore", archive + " has lost the commits after " + to_string(plan->target),
+            "the engine archives again within five minutes; find out what has changed the archive");
     }
     if (plan) {
         return findings.passes("restore", archive + " leads to " + to_string(plan->target) + ", " +
@@ -535,8 +541,11 @@ void find_replication(const Layout& layout, Findings& findings) {
         if (!runs && path_exists(layout.log())) find_unlogged(layout, last, findings);
         find_replicas(layout, status, last, findings);
         find_failed_comparisons(layout, status, findings);
-        find_archive(at(status, "archive"), findings);
-        find_restore(layout, *node, last, findings);
+        const Json& archive = at(status, "archive");
+        find_archive(archive, findings);
+        // Only a store has bases. An archive_command goes its own pace.
+        const Lsn archived(runs && archive.contains("base") ? number(archive, "through") : 0);
+        find_restore(layout, *node, last, archived, findings);
     }
     if (node->role == Role::replica) find_successors_archive(layout, node->group, findings);
     find_authority(layout, status, node->group, findings);
