@@ -140,6 +140,18 @@ Status extract_named(Pack& pack, const std::string& name, const Extraction& how)
     return extract(pack, *packed, how);
 }
 
+Status extract_missing(const SqliteApi& api, const std::string& pack, const Layout& layout) {
+    const auto opened = TANIST_TRY(Pack::open_to_read(api, pack));
+    const std::vector<std::string> names = TANIST_TRY(opened->names());
+    for (const std::string& name : names) {
+        TANIST_TRY(check_name(name));
+        TANIST_TRY(make_parents(layout.root(), name));
+        if (TANIST_TRY(is_there(layout.path_of(name)))) continue;
+        TANIST_TRY(extract_named(*opened, name, {layout.path_of(name)}));
+    }
+    return ok_status();
+}
+
 // The pages in which one file has differed from the pack at every look.
 struct Difference {
     int64_t tag = 0;
@@ -432,7 +444,10 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     const Result<Patterns> patterns = patterns_in(api, pack);
     TANIST_TRY(patterns ? patterns->write(layout) : patterns.error());
     // The files of the first try may be torn or written since. The packer saves those that differ.
-    if (TANIST_TRY(is_there(layout.restoring()))) return replace_file(layout.follows(), {});
+    if (TANIST_TRY(is_there(layout.restoring()))) {
+        TANIST_TRY(replace_file(layout.follows(), {}));
+        return extract_missing(api, pack, layout);
+    }
     TANIST_TRY(refuse_databases(layout));
     TANIST_TRY(refuse_wals(layout));
     TANIST_TRY(replace_file(layout.restoring(), {}));

@@ -47,8 +47,8 @@ Status write_patterns_of_copy(const Patterns& patterns, const std::string& direc
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory, const std::string& only);
 // For a new primary whose pack comes from an archive, before the pack has its name. Writes the
-// patterns and the databases. A second try leaves the databases to the packer, as a promotion does.
-// make_pack() ends the restore.
+// patterns and the databases. A second try writes the missing ones, and leaves the others to the
+// packer, as a promotion does. make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
 
 // Compares the files of this machine with its pack, while both may change. `only`: as above.

@@ -104,3 +104,11 @@ def hashes_that_come_back_from_a_mirror_delete_no_base_of_an_archive(lab):
     lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(2)'), start(lab, 'a'), commit(lab, 'a', 3), lab.stop('a')  # a gap
     copy_into('archive', 'mirror'), (before := bases()), start(lab, 'a', '--base-every', '200ms'), commit(lab, 'a', 4)
     assert eventually(lambda: set(bases()) - set(before)) and offer in bases()
+
+
+@case
+def a_repeated_restore_without_room_serves_no_group_that_lacks_a_database(lab):
+    words = '--archive', lab.folder + '/archive', '--restore-if-missing', 'true'
+    create('a/x.db', 7, megabytes=60), lab.must('init', 'a/'), lab.start('a', *words[:2]), lab.wait_archived('a/'), lab.stop('a')
+    lab.small_disk('b')
+    assert all('space' in lab.refusal('--db', 'b/', *words) for _ in range(2))
