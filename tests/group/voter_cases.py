@@ -158,6 +158,14 @@ def forgetting_the_voters_names_the_settings_that_only_their_founder_has(lab):
 
 
 @case
+def forgetting_the_voters_warns_of_a_node_that_was_restored_and_has_not_started(lab):
+    _, restored, without_log = elect(lab, 'abc', 'durable:1')
+    lab.kill(*'abc'), subprocess.run(f'cp -a {restored} saved && rm -r {restored} {without_log}/.group-tanist/log && mv saved {restored}', shell=True, check=True)
+    for node in restored, without_log:
+        assert 'may lack confirmed commits' in lab.must('members', 'forget-voters', node)['warning']
+
+
+@case
 def a_forced_plan_warns_if_only_the_founder_has_the_ack(lab):
     elect(lab, 'abc', 'durable:1'), lab.kill('a', 'c')
     assert 'ack=durable:1' in lab.must('promote', 'b', '--dry-run')['plan']['warning']

@@ -3,6 +3,7 @@
 #include "failover/cli/which_database.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/state/audit.h"
+#include "replicator/config/trust.h"
 #include "replicator/members/short_name.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
@@ -15,8 +16,19 @@ namespace {
 
 constexpr Nanos kMembersPatience = 30s;
 
+// Only the next start would note these signs in the hard state.
+bool may_be_restored(const Layout& layout) {
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (!node) return true;
+    if (node->role == Role::witness) return false;
+    const Result<std::string> place = place_of(layout.directory, node->place);
+    return node->made_anew || !place || is_other_directory(node->place, *place) ||
+           !path_exists(layout.log());
+}
+
 // A hard state that is lost or cannot be read proves nothing.
 bool may_be_suspect(const Layout& layout) {
+    if (may_be_restored(layout)) return true;
     const Result<Identity> self = Identity::load(layout.identity());
     if (!self) return true;
     const auto store =
