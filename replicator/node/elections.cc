@@ -448,10 +448,11 @@ void Elections::deliver(failover::event::Received vote) {
 
 // -- members
 
-// A leader's list reaches all voters, so one wrong address may cost it the lease.
+// A wrong address cuts a replica off. A leader's list reaches all voters, so it may cost the lease.
 Status Elections::refuse_wrong_address(const std::string& name, const std::string& endpoint) {
-    if (manual() || !host_ || host_->view().leader != failover::LeaderPhase::open)
-        return ok_status();
+    const bool leads = manual() ? role_.engine() != nullptr
+                                : host_ && host_->view().leader == failover::LeaderPhase::open;
+    if (!leads) return ok_status();
     list();
     const Member* listed = list_.named(name);
     if (listed == nullptr || listed->endpoint.empty() || listed->endpoint == endpoint)
@@ -461,7 +462,7 @@ Status Elections::refuse_wrong_address(const std::string& name, const std::strin
     if (listed->holds(self_)) {
         const bool is_own = endpoint == site_.host.own_endpoint() ||
                             std::ranges::count(site_.host.endpoints(), endpoint) != 0;
-        if (is_own) return ok_status();
+        if (is_own || manual()) return ok_status();
     }
     Member moved = *listed;
     moved.endpoint = endpoint;

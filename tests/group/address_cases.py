@@ -113,3 +113,10 @@ def the_doctor_names_an_advertised_address_that_the_voters_do_not_use(lab):
     create('a/x.db'), lab.cluster('abw', *AUTOMATIC), eventually(lambda: lab.must('status', 'b')['failover'])
     lab.kill('b'), lab.set('b', advertise=lab.endpoint('z')), lab.start('b')
     eventually(lambda: 'the voters dial ' + lab.endpoint('b') in str(lab.tanist('doctor', 'b')))
+
+
+@case
+def a_manual_primary_moves_no_member_away_from_where_it_runs(lab):
+    create('a/x.db'), lab.cluster()
+    assert 'start it there first' in str(lab.tanist('members', 'move', 'a', 'b', lab.endpoint('typo')))
+    insert(lab.waiting('a/x.db'), 1)

@@ -183,7 +183,7 @@ Exit run_members_move(const Options& options) {
     const Json answer = TANIST_TRY(command_node(options, Kind::members_move, kMembersPatience));
     return print_done(
         answer,
-        "This node reaches " + options.name + " at " + options.node +
+        "This node looks for " + options.name + " at " + options.node +
             " now. The primary needs this command, and with automatic failover every node does.",
         options.json);
 }
