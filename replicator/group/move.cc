@@ -82,6 +82,11 @@ Result<File> take_move_lock(const std::string& path) {
     return Error{Errc::busy, "another move uses " + directory_of(path) + "; try again"};
 }
 
+Error may_have_moved(const Error& why) {
+    return {Errc::unknown_outcome,
+            why.message + "; the move may have happened, so remove neither file, and run it again"};
+}
+
 uint64_t records_stored(const AckPoints& acks, Lsn end) {
     uint64_t sum = 0;
     for (const AckPoint& replica : acks.all()) sum += std::min(replica.durable, end).value;
@@ -277,6 +282,8 @@ struct Move {
     Bytes views = {};              // for the old file
     Instant held = {};
 
+    Status open();
+    Error unless_interrupted(const Error& error) const;
     Status copy_newest(const std::function<Status(PageList)>& write);
     Status open_old_file();
     Status hold_old_file(const Chore& meanwhile);
@@ -292,6 +299,21 @@ struct Move {
     Status catch_up_and_hold();
     Moved complete(Nanos pause);
 };
+
+Status Move::open() {
+    TANIST_TRY(from.open());
+    TANIST_TRY(to.open());
+    if (from.rule.waits()) to.make_durable();
+    TANIST_TRY(from.has_replicas());
+    return to.has_replicas();
+}
+
+// While an earlier run is undecided, a plain error would read as if nothing had moved.
+Error Move::unless_interrupted(const Error& error) const {
+    const Result<NameSet> lines = read_moves(from.file.group);
+    const bool is_open = lines && std::ranges::count(*lines, arguments, arguments_in) != 0;
+    return is_open ? may_have_moved(error) : error;
+}
 
 Status Move::copy_newest(const std::function<Status(PageList)>& write) {
     const Instant give_up = boot_now() + kWritersWaitLongest;  // a checkpoint keeps the pin away
@@ -545,16 +567,14 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
                             const std::atomic<bool>& cancelled) {
     TANIST_TRY(check_name(to.name));
     Move move{api, {from, &cancelled}, {to, &cancelled}};
-    TANIST_TRY(move.from.open());
-    TANIST_TRY(move.to.open());
-    if (move.from.rule.waits()) move.to.make_durable();
-    TANIST_TRY(move.from.has_replicas());
-    TANIST_TRY(move.to.has_replicas());
+    if (const Status opened = move.open(); !opened) return move.unless_interrupted(opened.error());
     // Two moves would share the unfinished file, or make two databases of one.
     std::vector<File> locks;
     for (const std::string& path : std::set{from.group.move_lock(), to.group.move_lock()})
         locks.push_back(TANIST_TRY(take_move_lock(path)));
-    if (TANIST_TRY(move.finish_interrupted())) return move.complete({});
+    const Result<bool> is_done = move.finish_interrupted();
+    if (!is_done) return move.unless_interrupted(is_done.error());
+    if (*is_done) return move.complete({});
     TANIST_TRY(move.create());
     if (const Status ready = move.catch_up_and_hold(); !ready) {
         const Error error = move.abandon(ready.error());
@@ -566,11 +586,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     const Status marked = move.view.commit_moved(move.to.first->identity(), move.views);
     move.view.release();
     const Result<Lsn> gone = marked ? move.from.await(kWritersWaitLongest) : marked.error();
-    if (!gone) {
-        return Error{Errc::unknown_outcome,
-                     gone.error().message +
-                         "; the move may have happened, so remove neither file, and run it again"};
-    }
+    if (!gone) return may_have_moved(gone.error());
     move.target->unlock(kLockWrite, 1, true);
     const Nanos pause = boot_now() - move.held;
     // SQLite writes no WAL back for a connection whose file has another name now.

@@ -431,3 +431,9 @@ def a_backup_warns_of_an_interrupted_move(lab):
     assert 'a move was interrupted' in lab.must('backup', 'c/x.db', 'copy.db')['warning']
     create('a/y.db'), lab.streams('a')
     assert not lab.must('backup', 'a/y.db', 'other.db').get('warning')
+
+
+@case
+def a_repeated_move_that_cannot_decide_says_that_it_may_have_happened(lab):
+    kill_move_at_its_last_commit(lab), lab.kill('b'), eventually(lambda: lab.must('status', 'a')['replicas'][0]['state'] != 'streaming')
+    assert 'may have happened' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
