@@ -166,6 +166,12 @@ def forgetting_the_voters_warns_of_a_node_that_was_restored_and_has_not_started(
 
 
 @case
+def a_sound_voter_gets_no_plan_of_a_recovery(lab):
+    _, replica, _ = elect(lab, 'abc', 'durable:1')
+    assert b'Plan' not in subprocess.check_output([lab.build + '/tanist', 'recover', replica, '--dry-run'])
+
+
+@case
 def a_forced_plan_warns_if_only_the_founder_has_the_ack(lab):
     elect(lab, 'abc', 'durable:1'), lab.kill('a', 'c')
     assert 'ack=durable:1' in lab.must('promote', 'b', '--dry-run')['plan']['warning']

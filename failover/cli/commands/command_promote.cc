@@ -131,8 +131,12 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
         Options dry = options;
         dry.dry_run = true;
         const Json planned = TANIST_TRY(command_node(dry, command.kind, command.patience));
-        options.json ? print_json(planned)
-                     : command.print_plan(options.target, planned.value("plan", Json::object()));
+        if (options.json)
+            print_json(planned);
+        else if (!flag(planned, "already"))
+            command.print_plan(options.target, planned.value("plan", Json::object()));
+        else if (options.dry_run)
+            command.print_result(options.target, planned);
         if (options.dry_run) return kExitDone;
         TANIST_TRY(confirm(dry, command, planned));
     }
@@ -143,7 +147,8 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
         print_json(whole);
         return result ? kExitDone : exit_code_of(result.error());
     }
-    if (options.yes && whole.contains("plan")) command.print_plan(options.target, whole["plan"]);
+    if (options.yes && whole.contains("plan") && !flag(whole, "already"))
+        command.print_plan(options.target, whole["plan"]);
     if (!result) return result.error();
     command.print_result(options.target, *result);
     return kExitDone;
