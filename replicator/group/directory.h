@@ -70,7 +70,7 @@ Status refuse_inner_group(const std::string& root, const std::string& name);
 // refused: a link, or as check_trusted_directory(). The directory may be absent.
 Status check_group_directory(const std::string& directory);
 
-// The lines of Layout::directories() for the subdirectories that are there now.
+// The lines of Layout::directories() for the subdirectories that are there now, and mounted.
 Result<NameSet> identify_directories(const Layout& layout, const Patterns& patterns);
 
 // The directories of a group, with one inotify instance. One thread at a time.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "replicator/group/mounts.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
@@ -152,6 +153,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     // The stamp of the repair could cover the rest of a copy.
     if (boot_now() < awaits_copy_until_ && is_being_written(path_)) return written_by_other(path_);
     if (!found && !refuse_inner_group(layout_.root(), name_)) return true;  // it is that group's
+    TANIST_TRY(check_mounts(layout_, directory_part(name_)));
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
         return found ? alone.error() : Result<bool>(true);

@@ -11,6 +11,7 @@
 
 #include "replicator/config/trust.h"
 #include "replicator/group/directory.h"
+#include "replicator/group/mounts.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/running_sync.h"
@@ -206,7 +207,8 @@ Result<NameSet> identify_directories(const Layout& layout, const Patterns& patte
     for (const std::string& directory : patterns.directories()) {
         const std::string path = layout.path_of(directory);
         const std::string birth = directory.empty() ? "" : birth_of(path);
-        if (!birth.empty()) lines.insert(directory + birth + TANIST_TRY(subvolume_of(path)));
+        if (birth.empty() || !check_mounts(layout, directory)) continue;
+        lines.insert(directory + birth + TANIST_TRY(subvolume_of(path)));
     }
     return lines;
 }

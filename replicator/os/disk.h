@@ -15,6 +15,10 @@ Result<bool> can_rename_between(const std::string& from, const std::string& to);
 // Both are false if the file system cannot tell.
 bool is_out_of_inodes(const std::string& directory);
 bool is_mounted_read_only(const std::string& directory);
+// STATX_ATTR_MOUNT_ROOT of Linux 5.8, which older headers lack.
+inline constexpr uint64_t kStatxMountRoot = 0x2000;
+// False if the directory is absent. Before Linux 5.8, also for a bind mount within one file system.
+Result<bool> is_mount_point(const std::string& directory);
 inline constexpr const char* kMountAgain = "look for disk errors in dmesg, and mount it read-write";
 // The end of a sentence about a failed write; "" if this process has no limit of file sizes. An
 // engine keeps the hard limit of the job that has started it.

@@ -163,6 +163,7 @@ struct Layout {
     std::string saved_tags() const { return directory + "/saved-tags"; }
     std::string behind() const { return directory + "/behind"; }
     std::string directories() const { return directory + "/directories"; }
+    std::string mounts() const { return directory + "/mounts"; }
     std::string unsaved() const { return directory + "/unsaved"; }
     std::string restoring() const { return directory + "/restoring"; }
     std::string move_lock() const { return directory + "/move.lock"; }

@@ -13,6 +13,7 @@
 
 #include "replicator/base/rate_limit.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/lock_holder.h"
@@ -43,9 +44,6 @@ struct flock lock_of(short type, off_t first, off_t bytes) {
     lock.l_len = bytes;
     return lock;
 }
-
-// STATX_ATTR_MOUNT_ROOT of Linux 5.8, which older headers lack.
-constexpr uint64_t kMountRoot = 0x2000;
 
 // Whether the process has a mount of a file with the name of `path`, or cannot be seen. The fourth
 // field of a line is the mount's source within its file system, with spaces escaped.
@@ -211,7 +209,7 @@ void SharedLock::show_engine() {
 bool may_have_other_name(const std::string& path) {
     struct statx file {};  // all zeros if there is no such file
     ::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK, &file);
-    return file.stx_nlink > 1 || (file.stx_attributes & kMountRoot) != 0;
+    return file.stx_nlink > 1 || (file.stx_attributes & kStatxMountRoot) != 0;
 }
 
 // /proc/locks cannot tell: while other processes release locks, its reader misses lines.

@@ -5,6 +5,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/diverged/diverged_files.h"
+#include "replicator/group/mounts.h"
 #include "replicator/group/packer/packer.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
@@ -27,7 +28,6 @@ constexpr size_t kStampsAtOnce = 1000;  // bounds the cost of an idle group
 constexpr size_t kBacklogPolls = 256;
 constexpr size_t kBacklogJobs = 32;
 constexpr size_t kUnmarkedAtOnce = 200;
-constexpr const char* kAccept = ".group-accept";
 
 // On success, `added` is empty.
 Status move_to_list(NameSet& added, const std::string& path) {
@@ -128,8 +128,7 @@ Status Packer::check_directory(const std::string& directory) const {
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
                    "replicas keep theirs; if it is right: " +
-                   (birth.empty() ? "mkdir -p " + shell_word(path) + "; touch " : "touch ") +
-                   shell_word(path + kAccept));
+                   command_to_accept(path));
 }
 
 // An absent or damaged file does not count, because that file may be the reason for the switchover.
@@ -159,6 +158,8 @@ Status Packer::refuse_unpacked_commits() {
 Status Packer::accept_directory(const std::string& directory,
                                 const std::vector<std::string>& packed) {
     TANIST_TRY(refuse_inner_group(layout_.root(), directory));
+    TANIST_TRY(check_mounts(layout_, directory));
+    TANIST_TRY(record_mounts(layout_, directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
     const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };
@@ -179,10 +180,10 @@ Status Packer::accept_directory(const std::string& directory,
     const std::string entry = directory + birth + TANIST_TRY(subvolume_of(path));
     const Status known = check_directory(directory);
     // A mark that stayed would accept a later copy of this directory.
-    if (directories_.contains(entry) && path_exists(path + kAccept))
-        return remove_path(path + kAccept);
+    if (directories_.contains(entry) && path_exists(path + kAcceptFile))
+        return remove_path(path + kAcceptFile);
     if (directory.empty() || birth.empty() || directories_.contains(entry) ||
-        (!known && !stat_path(path + kAccept) && std::ranges::any_of(packed, is_missing)))
+        (!known && !stat_path(path + kAcceptFile) && std::ranges::any_of(packed, is_missing)))
         return known;
     NameSet next = directories_;
     std::erase_if(next, is_here);
@@ -192,7 +193,7 @@ Status Packer::accept_directory(const std::string& directory,
     for (const std::string& name : packed) {
         if (is_snapshot && is_here(name)) touch(name).overwritten = true;
     }
-    return remove_path(path + kAccept);
+    return remove_path(path + kAcceptFile);
 }
 
 // A scan does not show the order of changes, so a deletion must wait for all that it has found.

@@ -4,6 +4,7 @@
 
 #include "replicator/base/background_pause.h"
 #include "replicator/group/diverged/diverged_files.h"
+#include "replicator/group/mounts.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
@@ -28,6 +29,15 @@ bool has_readers_of_lost_wal(const std::string& path, std::optional<UsersOfRemov
     if (!index || index->born_ns >= wal->born_ns) return false;
     if (!users) users = UsersOfRemovedWals::find();
     return !users->refuse(path);
+}
+
+// The pack replaces whatever a replica's directory has. A file that stayed would accept a later
+// loss of the disk.
+Status accept_directory(const Layout& layout, const std::string& directory) {
+    if (directory.empty()) return ok_status();
+    TANIST_TRY(record_mounts(layout, directory));
+    const std::string order = layout.path_of(directory) + kAcceptFile;
+    return path_exists(order) ? remove_path(order) : ok_status();
 }
 
 }  // namespace
@@ -392,9 +402,11 @@ Status Unpacker::scan(bool is_routine) {
             ledger_.set_problem(name, ok_status());
     }
     for (const std::string& directory : directories) {
-        Status listed = make_parents(layout_.root(), directory);
+        Status listed = check_mounts(layout_, directory);
+        if (listed) listed = make_parents(layout_.root(), directory);
         if (listed) listed = watch_->list(directory, "", *names);
         if (listed) listed = watch_->patterns().mark(layout_, directory);
+        if (listed) listed = accept_directory(layout_, directory);
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + 1s;
     }

@@ -1,0 +1,54 @@
+"""A subdirectory of a group is a disk of its own, and that disk is not mounted."""
+from groups import *
+
+
+def mount(lab, node='b'):
+    lab.mount(node + '/t', '--bind', 'disk')
+
+
+def unmounted(lab, node='b'):
+    """The node had t/ on the disk. Its daemon is stopped, and the disk is away."""
+    os.makedirs(node, 0o700, exist_ok=True), lab.small_disk('disk'), mount(lab, node), os.makedirs('a/t', exist_ok=True)
+    create('a/t/x.db', 1), create('a/t/gone.db', 7), create('a/y.db'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 't/*.db')
+    lab.cluster(), become_equal('a/t', 'b/t'), lab.stop(node), subprocess.run(['umount', node + '/t'], check=True)
+
+
+def misses_disk(lab, node):
+    eventually(lambda: 'no longer mounted' in lab.problems(node))
+
+
+@case
+def a_replica_fills_no_mount_point_and_catches_up_when_its_disk_returns(lab):
+    unmounted(lab), lab.start('b'), misses_disk(lab, 'b'), insert(lab.waiting('a/t/x.db'), 2), insert(lab.waiting('a/y.db', 'applied:1'), 3)
+    assert not glob.glob('b/t/*')
+    mount(lab), shows('b/t/x.db', 1, 2), eventually(lambda: not lab.databases('b')['problems'])
+
+
+@case
+def a_disk_that_returns_after_a_promotion_takes_nothing_back(lab):
+    unmounted(lab), lab.start('b'), os.remove('a/t/gone.db'), eventually(lambda: lab.databases('a')['removed'])
+    insert(lab.waiting('a/t/x.db'), 2), lab.fail_over(), misses_disk(lab, 'b'), mount(lab)
+    shows('b/t/x.db', 1, 2), eventually(lambda: not os.path.exists('b/t/gone.db') and not lab.databases('b')['problems'])
+    lab.start('a'), insert(lab.waiting('b/t/x.db', 'applied:1'), 3)
+    assert (values('a/t/x.db'), values('a/t/gone.db')) == ([1, 2, 3], None)
+
+
+@case
+def a_former_primary_fills_no_mount_point(lab):
+    unmounted(lab, 'a'), lab.fail_over(), lab.start('a')
+    insert(lab.waiting('b/t/x.db'), 2), misses_disk(lab, 'a')
+    assert not glob.glob('a/t/*')
+    mount(lab, 'a'), shows('a/t/x.db', 1, 2)
+
+
+@case
+def a_replica_does_without_its_disk_on_request(lab):
+    unmounted(lab), lab.start('b'), misses_disk(lab, 'b'), open('b/t/.group-accept', 'w').close(), shows('b/t/x.db', 1)
+    eventually(lambda: not os.path.exists('b/t/.group-accept')), lab.stop('b'), lab.start('b'), insert(lab.waiting('a/t/x.db', 'applied:1'), 2)
+
+
+@case
+def a_directory_that_was_mounted_on_itself_is_not_missed(lab):
+    os.makedirs('b/t', 0o700), os.chmod('b', 0o700), lab.mount('b/t', '--bind', 'b/t'), os.makedirs('a/t'), create('a/t/x.db', 1)
+    lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), shows('b/t/x.db', 1), lab.stop('b'), subprocess.run(['umount', 'b/t'], check=True)
+    lab.start('b'), insert(lab.waiting('a/t/x.db', 'applied:1'), 2)
