@@ -337,3 +337,8 @@ def a_member_without_a_key_gets_no_vote_beside_members_with_keys(lab):
     keyed_cluster(lab, 'abc', *AUTOMATIC, ack='durable:1'), await_voters(lab, 'abc'), (leader := lab.leader())
     lab.options = AUTOMATIC; lab.start('d'), Groups.add(lab, leader, 'd')
     eventually(lambda: 'd has no key' in str(lab.must('status', leader))), lab.kill(leader), lab.leader()
+
+
+@case
+def a_fence_right_after_a_removal_waits_for_the_other_replica(lab):
+    keyed_cluster(lab), lab.must('members', 'remove', 'a', 'c'), subprocess.run([lab.build + '/tanist', 'fence', 'a'], check=True, capture_output=True)

@@ -64,7 +64,10 @@ Status await_shipped(const Site& site, Engine& engine) {
     for (const Instant began = boot_now();; pause_for(10ms)) {
         if (replicas.empty() || best_state() == PeerState::streaming) {
             Status shipped = engine.await_replicas(kRoleChangePatience);
-            if (best_state() != PeerState::syncing) return shipped;
+            // A change of the members ends the sessions for a moment.
+            const bool may_pass =
+                !shipped && !replicas.empty() && boot_now() - began < kConnectPatience;
+            if (best_state() != PeerState::syncing && !may_pass) return shipped;
         }
         if (boot_now() - began >=
             (best_state() >= PeerState::syncing ? kRoleChangePatience : kConnectPatience))
