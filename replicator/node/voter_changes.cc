@@ -9,6 +9,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/wire/address/resolver.h"
 
 namespace tanist {
 namespace {
@@ -53,7 +54,7 @@ Status check_founder_is_reached(const MemberList& list, const std::string& own,
         has_rival |= list.may_lead(members[i].key) && !members[i].nofailover;
         if (reaches == false)
             missed = refused(members[i].name + " does not reach this node at " + own +
-                             "; open that port, or correct `advertise`");
+                             "; open that port, or correct `advertise`" + advise_on_family(own));
         if (missed)
             missed = Error{Errc::unreachable,
                            members[i].name + " has not tried this node's address yet"};

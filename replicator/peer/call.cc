@@ -1,6 +1,5 @@
 #include "replicator/peer/call.h"
 
-#include "replicator/base/text/host_port.h"
 #include "replicator/wire/address/resolver.h"
 
 namespace tanist {
@@ -33,12 +32,9 @@ Result<Body> Call::wait(Nanos patience, const std::string& silent) {
             return Error{Errc::refused, endpoint_ + ": " + refused->text};
         }
     }
-    const Resolved found = resolve(endpoint_);
-    if (!found.failure.empty()) return Error{Errc::unreachable, found.failure};
-    if (found.is_final || found.endpoints.empty() || !HostPort(found.endpoints[0]).is_ipv6())
-        return Error{Errc::unreachable, silent};
+    const std::string unresolved = resolve(endpoint_).failure;
     return Error{Errc::unreachable,
-                 silent + "; that name has only IPv6 addresses, so its node must listen on [::]"};
+                 unresolved.empty() ? silent + advise_on_family(endpoint_) : unresolved};
 }
 
 }  // namespace tanist

@@ -347,7 +347,8 @@ std::string say_unreached(const std::vector<Member>& members) {
     for (const Member& member : members)
         words +=
             (&member == &members.front() ? " " : ", ") + member.name + " at " + member.endpoint;
-    return words + ", and a change of the primary needs that link";
+    return words + ", and a change of the primary needs that link" +
+           (members.empty() ? "" : advise_on_family(members.front().endpoint));
 }
 
 std::string remedy_for_unreached(const Layout& layout, const Member& member) {

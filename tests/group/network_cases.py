@@ -355,6 +355,29 @@ def cluster_on_networks(lab, nodes, *options, **settings):
     lab.cluster(nodes, *options, **settings)
 
 
+def reach_b_by_name(lab, hosts):
+    """b listens on fd00::b only, and /etc/hosts has these lines. No name server can be reached."""
+    take_ipv6_addresses({}), lab.own_networks('ab'), [lab.ip(node, f'address add fd00::{node}/64 dev eth0 nodad') for node in 'ab']
+    pathlib.Path('hosts').write_text(hosts), use_invitations(lab), create('a/x.db', 1)
+    lab.tanist = lambda *words: json.loads(lab.spawn_on('a', [lab.build + '/tanist', *words, '--json'], 'tool.log').communicate()[0])
+    lab.endpoint = lambda node: f'tcp://[fd00::{node}]:7400'
+    assert LIBC.mount(b'hosts', b'/etc/hosts', None, MS_BIND, None) == 0
+    try:
+        lab.cluster(), lab.must('members', 'move', 'a', 'b', 'tcp://b.test:7400'), lab.kill('a'), lab.start('a'), lab.streams('a')
+    finally:
+        LIBC.umount2(b'/etc/hosts', MNT_DETACH)
+
+
+@case
+def an_ipv6_name_in_the_hosts_file_needs_no_name_server_on_the_network(lab):
+    reach_b_by_name(lab, 'fd00::b b.test\n')
+
+
+@case
+def a_name_whose_ipv4_address_has_no_route_stands_for_its_ipv6_address_on_the_network(lab):
+    reach_b_by_name(lab, '192.0.2.1 b.test\nfd00::b b.test\n')
+
+
 def close_port_of_primary(lab, verb='add'):
     [lab.ip(node, f'rule {verb} to 10.0.0.{ord("a")} ipproto tcp dport 7400 blackhole') for node in 'bc']
 

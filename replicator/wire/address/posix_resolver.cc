@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <condition_variable>
 #include <map>
 #include <memory>
@@ -11,6 +12,7 @@
 
 #include "replicator/base/text/host_port.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/file.h"
 #include "replicator/wire/address/resolver.h"
 
 namespace tanist {
@@ -51,41 +53,63 @@ bool has_host_name(const std::string& endpoint) {
            ::inet_pton(AF_INET, parts.host.c_str(), &address) != 1;
 }
 
-// Returns the result of getaddrinfo().
-int find_addresses(const std::string& host, int family, std::vector<std::string>& out) noexcept {
+struct Lookup {
+    int error = 0;  // of getaddrinfo()
+    std::vector<std::string> addresses;
+    bool has_route = false;  // to one of them
+};
+
+// Sends nothing. If the kernel cannot be asked, there may be a route.
+bool has_route_to(const addrinfo& to) {
+    const OwnedFd socket(::socket(to.ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    return !socket || ::connect(socket.get(), to.ai_addr, to.ai_addrlen) == 0 ||
+           errno != ENETUNREACH;
+}
+
+Lookup find_addresses(const std::string& host, int family) noexcept {
     addrinfo hints{};
     hints.ai_family = family;
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
-    if (error != 0) return error;
+    Lookup lookup;
+    lookup.error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
+    if (lookup.error != 0) return lookup;
     try {
-        for (const addrinfo* one = found; one != nullptr && error == 0; one = one->ai_next) {
+        for (const addrinfo* one = found; one != nullptr && lookup.error == 0; one = one->ai_next) {
             char text[NI_MAXHOST] = {};
-            error = ::getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, nullptr, 0,
-                                  NI_NUMERICHOST);
-            out.push_back(family == AF_INET6 ? std::string("[").append(text) + "]" : text);
+            lookup.error = ::getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, nullptr,
+                                         0, NI_NUMERICHOST);
+            lookup.addresses.push_back(family == AF_INET6 ? std::string("[").append(text) + "]"
+                                                          : text);
+            lookup.has_route = lookup.has_route || has_route_to(*one);
         }
     } catch (const std::bad_alloc&) {
-        error = EAI_MEMORY;
+        lookup.error = EAI_MEMORY;
     }
     ::freeaddrinfo(found);
-    return error;
+    return lookup;
 }
 
-// A peer on 0.0.0.0 refuses IPv6, and would pass for a dead one. So only a name that surely has no
-// IPv4 address stands for its IPv6 addresses.
-void look_up(HostNames& names, const std::string& host, HostName& name) noexcept {
-    std::vector<std::string> addresses;
-    int error = find_addresses(host, AF_INET, addresses);
-    if (error == EAI_NONAME || error == EAI_NODATA || error == EAI_ADDRFAMILY)
-        error = find_addresses(host, AF_INET6, addresses);
+// A peer on 0.0.0.0 refuses IPv6, and would pass for a dead one. So IPv6 counts only if IPv4 leads
+// nowhere, and a silent name server takes no IPv4 address away.
+Lookup choose_family(const std::string& host, bool had_ipv4) noexcept {
+    Lookup v4 = find_addresses(host, AF_INET);
+    const bool has_none =
+        v4.error == EAI_NONAME || v4.error == EAI_NODATA || v4.error == EAI_ADDRFAMILY;
+    if (v4.error == 0 ? v4.has_route : had_ipv4 && !has_none) return v4;
+    Lookup v6 = find_addresses(host, AF_INET6);
+    if (v6.error == 0 && (v6.has_route || v4.error != 0)) return v6;
+    return v4;
+}
+
+void look_up(HostNames& names, const std::string& host, HostName& name, bool had_ipv4) noexcept {
+    Lookup found = choose_family(host, had_ipv4);
     const std::lock_guard lock(names.mutex);
-    name.error = error;
+    name.error = found.error;
     name.is_looked_up = false;
     name.ended = boot_now();
     names.lookup_ended.notify_all();
-    if (error == 0) name.addresses = std::move(addresses);
+    if (found.error == 0) name.addresses = std::move(found.addresses);
 }
 
 // Requires: names.mutex.
@@ -94,7 +118,8 @@ const HostName& refresh(HostNames& names, const std::string& host) {
     const Instant now = boot_now();
     if (name.is_looked_up || (name.ended.ns != 0 && now - name.ended < kLookupPause)) return name;
     try {
-        std::thread(look_up, std::ref(names), host, std::ref(name)).detach();
+        const bool had_ipv4 = !name.addresses.empty() && !name.addresses[0].starts_with('[');
+        std::thread(look_up, std::ref(names), host, std::ref(name), had_ipv4).detach();
         name.is_looked_up = true;
         name.began = now;
     } catch (const std::system_error&) {
@@ -134,6 +159,12 @@ Resolved resolve(const std::string& endpoint) {
                            ::gai_strerror(name.error) + "); check the name and the name server";
     }
     return resolved;
+}
+
+std::string advise_on_family(const std::string& endpoint) {
+    const std::vector<std::string> found = resolve(endpoint).endpoints;
+    if (found.empty() || !HostPort(found[0]).is_ipv6()) return "";
+    return "; that address is of IPv6, so its node must listen on [::], not on 0.0.0.0";
 }
 
 void await_lookups(const std::vector<std::string>& endpoints) {

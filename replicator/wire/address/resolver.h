@@ -22,6 +22,8 @@ struct Resolved {
 // Never waits. Begins a lookup if the last one has ended a while ago. An endpoint without a host
 // name is returned as it is.
 Resolved resolve(const std::string& endpoint);
+// The end of a sentence about an endpoint that does not answer. "": it does not lead to IPv6.
+std::string advise_on_family(const std::string& endpoint);
 // Waits for those lookups: some seconds for a name's first one, and a moment for a later one.
 void await_lookups(const std::vector<std::string>& endpoints);
 // For endpoints that did not answer at their remembered addresses. Waits some seconds for each
