@@ -2,6 +2,7 @@
 
 #include "replicator/base/text/host_port.h"
 #include "replicator/base/text/number.h"
+#include "replicator/config/host_name.h"
 #include "replicator/config/settings.h"
 
 namespace tanist {
@@ -44,6 +45,18 @@ Status check_endpoint(const std::string& endpoint) {
                    " is on another machine, which needs keys: run `tanist members add` with the "
                    "tanist:// address that the tanistd there prints (`tanist keys show` prints "
                    "it again)");
+}
+
+Status check_address(const std::string& endpoint) {
+    TANIST_TRY(check_any_endpoint(endpoint));
+    if (is_wildcard(endpoint) || endpoint.ends_with(":*"))
+        return invalid(endpoint + " is no address that others can connect to");
+    const HostPort parts(endpoint);
+    if (endpoint.starts_with("tcp://") && !parts.is_ipv6() &&
+        parts.host.find(':') != std::string::npos)
+        return invalid(endpoint +
+                       ": write an IPv6 address in brackets, as in tcp://[fd00::1]:7400");
+    return ok_status();
 }
 
 bool is_local_endpoint(const std::string& endpoint) {

@@ -110,9 +110,7 @@ Result<std::string> parse_archive_command(const std::string& text) {
 }
 
 Result<std::string> parse_advertise(const std::string& text) {
-    if (!text.empty()) TANIST_TRY(check_any_endpoint(text));
-    if (is_wildcard(text) || text.ends_with(":*"))
-        return invalid(text + " is no address that others can connect to");
+    if (!text.empty()) TANIST_TRY(check_address(text));
     return text;
 }
 

@@ -136,6 +136,8 @@ bool is_port(std::string_view text);
 Status check_endpoint(const std::string& endpoint);
 // The same for connections with a key: any host is accepted.
 Status check_any_endpoint(const std::string& endpoint);
+// The same for an endpoint that other nodes connect to.
+Status check_address(const std::string& endpoint);
 // True for ipc and loopback. Requires: check_any_endpoint().
 bool is_local_endpoint(const std::string& endpoint);
 // Returns the file that `tanist init` writes: each setting with its default, as comments.

@@ -484,6 +484,7 @@ bool Elections::has_taken_address(const std::string& name, const std::string& en
 }
 
 Status Elections::move(const std::string& name, const std::string& endpoint) {
+    TANIST_TRY(check_address(endpoint));
     TANIST_TRY(refuse_wrong_address(name, endpoint));
     const bool swaps = has_taken_address(name, endpoint);
     const auto change = [&](MemberList& next, const NodeKey&) -> Status {

@@ -120,3 +120,10 @@ def a_manual_primary_moves_no_member_away_from_where_it_runs(lab):
     create('a/x.db'), lab.cluster()
     assert 'start it there first' in str(lab.tanist('members', 'move', 'a', 'b', lab.endpoint('typo')))
     insert(lab.waiting('a/x.db'), 1)
+
+
+@case
+def no_member_is_moved_to_what_is_no_address(lab):
+    keyed_cluster(lab, 'ab')
+    for endpoint, words in ('tcp://[::]:7400', 'others can connect'), ('tcp://fd00::2:7400', 'in brackets'):
+        assert words in str(lab.tanist('members', 'move', 'a', 'a', endpoint))
