@@ -127,3 +127,11 @@ def no_member_is_moved_to_what_is_no_address(lab):
     keyed_cluster(lab, 'ab')
     for endpoint, words in ('tcp://[::]:7400', 'others can connect'), ('tcp://fd00::2:7400', 'in brackets'):
         assert words in str(lab.tanist('members', 'move', 'a', 'a', endpoint))
+
+
+@case
+def the_keys_show_an_address_that_others_can_reach(lab):
+    create('a/x.db'), lab.must('init', 'a'), open('a/.group-tanist/tanist.toml', 'a').write('listen = ["tcp://0.0.0.0:7400"]\n')
+    assert lab.must('keys', 'show', 'a')['addresses'][0].endswith(f'@{os.uname().nodename}:7400')
+    lab.set('a', advertise='tcp://far:7401')
+    assert lab.must('keys', 'show', 'a')['addresses'][0].endswith('@far:7401')

@@ -1,6 +1,7 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/base/text/printable.h"
+#include "replicator/config/host_name.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
@@ -47,7 +48,9 @@ std::vector<std::string> addresses_of(const Layout& layout, const NodeKey& key) 
     for (const std::string& endpoint : settings->listen) {
         if (!endpoint.starts_with("tcp://") || endpoint.ends_with(":*")) continue;
         if (!settings->curve && is_local_endpoint(endpoint)) continue;
-        addresses.push_back(to_string(NodeAddress{key, endpoint, {}}));
+        if (settings->advertise.starts_with("tcp://"))
+            return {to_string(NodeAddress{key, settings->advertise, {}})};
+        addresses.push_back(to_string(NodeAddress{key, reachable(endpoint), {}}));
     }
     return addresses;
 }
