@@ -1,6 +1,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <linux/filter.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
@@ -49,7 +50,13 @@ bool parse(const std::string& endpoint, Address& out) {
         v6->sin6_family = AF_INET6;
         v6->sin6_port = htons(*port);
         out.bytes = sizeof *v6;
-        return ::inet_pton(AF_INET6, host.c_str(), &v6->sin6_addr) == 1;
+        const size_t zone = host.find('%');  // as in fe80::1%eth0
+        if (zone != std::string::npos) {
+            const std::string name = host.substr(zone + 1);
+            v6->sin6_scope_id =
+                parse_number<uint32_t>(name).value_or(::if_nametoindex(name.c_str()));
+        }
+        return ::inet_pton(AF_INET6, host.substr(0, zone).c_str(), &v6->sin6_addr) == 1;
     }
     auto* v4 = reinterpret_cast<sockaddr_in*>(&out.storage);
     v4->sin_family = AF_INET;
