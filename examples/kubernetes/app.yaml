@@ -137,11 +137,13 @@ spec:
             - |
               trap exit TERM
               cd /var/run/secrets/kubernetes.io/serviceaccount
+              api=$KUBERNETES_SERVICE_HOST
+              [[ $api != *:* ]] || api="[$api]"
               label() {
                 curl -sSf -m 2 -o /dev/null --cacert ca.crt -X PATCH \
                   -H @<(echo "Authorization: Bearer $(<token)") -H 'Content-Type: application/merge-patch+json' \
                   -d "{\"metadata\": {\"labels\": {\"role\": \"$2\"}}}" \
-                  "https://$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(<namespace)/pods/$1"
+                  "https://$api:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(<namespace)/pods/$1"
               }
               while sleep 0.25; do
                 curl -sf -m 1 -o /dev/null 127.0.0.1:7480/primary && role=primary || role=replica

@@ -416,7 +416,7 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
         } else if (is_of_other_cluster(status, said)) {
             findings.fails("replicas", endpoint + " belongs to another cluster",
                            "take it out of `replicas`, or: tanist members remove " +
-                               layout.argument() + " " + endpoint);
+                               layout.argument() + " " + shell_word(endpoint));
         } else if (said.role == "primary" && said.epoch.value > number(status, "epoch")) {
             findings.fails("replicas",
                            endpoint + " is the primary of a later epoch, so this node has old data",
@@ -448,7 +448,7 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             findings.fails("replicas", why_unreached(said),
                            "start it, open its port, or correct its address by `members move`; if "
                            "it is gone: tanist members remove " +
-                               layout.argument() + " " + endpoint);
+                               layout.argument() + " " + shell_word(endpoint));
         }
     }
 }
