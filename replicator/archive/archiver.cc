@@ -22,6 +22,16 @@ constexpr const char* kDiskNoteFails =
     "the file archive-disk cannot be written, so an unmount of the archive may go unnoticed; check "
     "the disk of the database";
 
+uint64_t unix_now_ms() {
+    return static_cast<uint64_t>(std::max<int64_t>(unix_now_ns(), 0) / 1'000'000);
+}
+
+uint64_t highest_sequence(const Catalog& catalog) {
+    uint64_t highest = 0;
+    for (const ArchivedFile& file : catalog.logs) highest = std::max(highest, file.sequence);
+    return highest;
+}
+
 Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
     if (const LogPoint base = log.base(); base.position.lsn == lsn) return ArchivePoint::of(base);
     const RecordHeader record = TANIST_TRY(reader.header_of(lsn));
@@ -221,11 +231,10 @@ Status Archiver::archive_log() {
         const bool writes = after_->lsn < end;
         if (writes) {
             TANIST_TRY(pause(Nanos(0)));
-            auto file = write_log_file(history_, *reader, *after_, end, next_sequence());
+            auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
             if (!file && log.is_lost(file.error(), after_->lsn.next(), end)) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
-                file =
-                    write_log_file(history_, *reader, *after_, after_->lsn.next(), next_sequence());
+                file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
                 broken = true;
             }
             if (!file) return std::move(file).error();
@@ -240,12 +249,6 @@ Status Archiver::archive_log() {
         publish();
     }
     return ok_status();
-}
-
-// Files that the archive lacks now may come back, as from a former disk. The LSN keeps them behind.
-uint64_t Archiver::next_sequence() {
-    sequence_ = std::max(sequence_ + 1, after_->lsn.next().value);
-    return sequence_;
 }
 
 bool Archiver::has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known) {
@@ -323,9 +326,11 @@ Status Archiver::resume(LogReader& reader) {
         catalog.emptied.clear();  // a torn end is removed below, or it would stay as a branch
         std::vector<ArchivedFile> files = catalog.complete().logs;
         std::ranges::sort(files, precedes);
-        for (const ArchivedFile& file : catalog.logs)
-            sequence_ = std::max(sequence_, file.sequence);
-        if (through_ == 0) inherited_ = sequence_;
+        const uint64_t highest = highest_sequence(catalog);
+        if (through_ == 0) inherited_ = highest;
+        // Files that the archive lacks now may come back, as from a former disk. The time keeps
+        // them behind.
+        sequence_ = std::max({sequence_, highest, unix_now_ms()});
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
             const Lsn last = file->last.lsn();
             const Result<ArchivePoint> ours = point_in_log(log, reader, last);

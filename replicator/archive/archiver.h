@@ -67,7 +67,6 @@ class Archiver {
     // -- archiver.cc: the log thread
     void run_log();
     Status archive_log();
-    uint64_t next_sequence();
     static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
     static bool is_denied(const Result<bool>& read);
     Status ensure_origin(const Catalog& catalog);

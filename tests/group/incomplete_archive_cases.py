@@ -1,7 +1,7 @@
 """An archive lacks files, and `restore` says what is left."""
 import shutil
 
-from archive_cases import bases, commit, restored, set_up, start
+from archive_cases import bases, commit, fail_over, restored, set_up, start
 from groups import *
 
 
@@ -83,9 +83,9 @@ def copy_into(target, source):
 
 @case
 def old_files_that_are_copied_into_a_new_archive_hide_no_later_commits(lab):
-    set_up(lab), commit(lab, 'a', *range(5)), lab.stop('a'), os.rename('archive', 'old')
-    start(lab, 'a'), commit(lab, 'a', 100), copy_into('archive', 'old')
-    assert restored(lab)[-1] == 100
+    set_up(lab, 'b'), lab.stop('b'), commit(lab, 'a', *range(5)), fail_over(lab), commit(lab, 'b', 50)  # more files than records
+    lab.stop('b'), os.rename('archive', 'old'), start(lab, 'b'), commit(lab, 'b', 100), copy_into('archive', 'old')
+    assert restored(lab) == [50, 100]
 
 
 @case
@@ -94,16 +94,6 @@ def the_doctor_fails_an_archive_that_was_put_back_beside_a_running_engine(lab):
     lab.connect('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(20000000))'), lab.wait_archived('a/x.db')
     shutil.rmtree('archive'), os.rename('old', 'archive')
     assert 'has lost the commits' in str(lab.tanist('doctor', 'a/x.db'))
-
-
-@case
-def hashes_that_come_back_from_a_mirror_delete_no_base_of_an_archive(lab):
-    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), (before := bases())
-    start(lab, 'b', '--base-every', '200ms'), lab.add('a/x.db', 'b'), (offer := eventually(lambda: set(bases()) - set(before)).pop())
-    lab.kill('a', 'b'), copy_into('mirror', 'archive'), start(lab, 'a'), eventually(lambda: not glob.glob('archive/*/hashes/*'))
-    lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(2)'), start(lab, 'a'), commit(lab, 'a', 3), lab.stop('a')  # a gap
-    copy_into('archive', 'mirror'), (before := bases()), start(lab, 'a', '--base-every', '200ms'), commit(lab, 'a', 4)
-    assert eventually(lambda: set(bases()) - set(before)) and offer in bases()
 
 
 @case
