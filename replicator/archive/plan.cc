@@ -293,6 +293,12 @@ std::vector<Timeline> timelines_of(const Catalog& catalog) {
     std::ranges::sort(files, [](auto* a, auto* b) { return precedes(*b, *a); });
     std::map<ArchivePoint, const ArchivedFile*> ending_at;
     for (const ArchivedFile* file : files) ending_at.emplace(file->last, file);
+    // A new archive repeats the last record. If the former files come back, theirs leads further.
+    for (const ArchivedFile* file : files) {
+        const ArchivedFile*& chosen = ending_at.at(file->last);
+        if (file->from.lsn() < chosen->from.lsn() && !ending_at.contains(chosen->from))
+            chosen = file;
+    }
     std::set<ArchivePoint> reached;
     std::vector<Timeline> timelines;
     for (const ArchivedFile* file : files) {

@@ -89,6 +89,14 @@ def old_files_that_are_copied_into_a_new_archive_hide_no_later_commits(lab):
 
 
 @case
+def a_new_archive_hides_no_record_of_the_old_files_that_are_copied_into_it(lab):
+    set_up(lab), lab.stop('a'), start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), (db := lab.connect('a/x.db'))
+    first, *_ = [insert(db, value) or db.execute('SELECT tanist_position()').fetchone()[0] for value in (1, 2, 3)]
+    db.close(), lab.stop('a'), os.rename('archive', 'old'), start(lab, 'a'), lab.wait_archived('a/x.db'), commit(lab, 'a', 4), copy_into('archive', 'old')
+    assert (restored(lab), restored(lab, '--to-position', first)) == ([1, 2, 3, 4], [1])
+
+
+@case
 def the_doctor_fails_an_archive_that_was_put_back_beside_a_running_engine(lab):
     set_up(lab), lab.stop('a'), start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), copy_into('old', 'archive')  # its next survey is far off
     lab.connect('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(20000000))'), lab.wait_archived('a/x.db')
