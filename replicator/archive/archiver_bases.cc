@@ -70,7 +70,7 @@ Status Archiver::maintain_bases() {
         return invalid(doubt + ", so no file expires, and only a gap gets a new base");
     }
     Nanos patience = patience_for_replicas();
-    const std::vector<ArchivedFile> offers = found.open_offers();
+    const std::vector<ArchivedFile> offers = open_offers(found.catalog);
     const bool offered = !offers.empty();
     if (offered) base_is_due_ = true;
     Result<bool> accepted = true;
@@ -140,7 +140,10 @@ Result<bool> Archiver::judge_offer(const Catalog& catalog, const ArchivedFile& o
              {{"page", std::to_string(wrong->value)},
               {"remedy", "tanist verify " + shell_word(options_.db)}});
     } else if (!wrong) {
-        note(NoteLevel::warning, "a replica's base cannot be checked and is not used",
+        // A gap may have come meanwhile.
+        const Catalog now = TANIST_TRY(history_.list(HistoryFolder::Extent::recent));
+        if (std::ranges::count(open_offers(now), offer) == 0) return false;
+        note(NoteLevel::warning, "a replica's base cannot be checked and is deleted",
              {{"file", offer.name()}, {"reason", wrong.error().message}});
     }
     if (!accepted) TANIST_TRY(history_.remove(offer));

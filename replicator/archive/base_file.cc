@@ -51,12 +51,6 @@ Nanos survey_interval(const ArchiveSettings& settings) {
     return std::clamp<std::chrono::milliseconds>(interval, 100ms, 5min);
 }
 
-std::vector<ArchivedFile> Survey::open_offers() const {
-    std::vector<ArchivedFile> open = catalog.offers;
-    std::erase_if(open, [&](const ArchivedFile& offer) { return catalog.is_superseded(offer); });
-    return open;
-}
-
 Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged, uint64_t written) {
     Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::recent));
     if ((catalog.logs.empty() ? 0 : catalog.tip()->sequence) < written)
@@ -89,7 +83,7 @@ BaseSchedule::Verdict BaseSchedule::step(const Survey& survey, Nanos patience, U
                                          Instant now) {
     if (!survey.latest) return Verdict::make;
     const size_t parts = follow_unfinished(survey.catalog);
-    const bool is_offered = !survey.open_offers().empty();
+    const bool is_offered = !open_offers(survey.catalog).empty();
     if (!is_due(*survey.latest, every_, today)) return Verdict::not_due;
     const uint64_t base = survey.latest->base.id;
     if (std::exchange(due_after_, base) != base || parts > furthest_ || is_offered) {

@@ -27,8 +27,6 @@ struct Survey {
     Catalog catalog;  // at least HistoryFolder::Extent::recent
     // Nothing: the end of the history cannot be restored with this node's key.
     std::optional<RestorePlan> latest;
-
-    std::vector<ArchivedFile> open_offers() const;  // those that are not superseded
 };
 // `written`: the sequence of a log file that must be seen. If a log has gone back, that file may
 // lie before the recent ones.

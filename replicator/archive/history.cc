@@ -53,13 +53,6 @@ const ArchivedFile* Catalog::tip() const {
     return logs.empty() ? nullptr : &*std::ranges::max_element(logs, precedes);
 }
 
-// A clock may be wrong, and a primary may be put back. So both id and position must be later.
-bool Catalog::is_superseded(const ArchivedFile& offer) const {
-    return std::ranges::any_of(bases, [&](const ArchivedFile& base) {
-        return base.id > offer.id && base.from.position > offer.last.position;
-    });
-}
-
 std::vector<uint64_t> Catalog::unfinished() const {
     std::set<uint64_t> ids;
     for (const auto& [id, objects] : parts) ids.insert(id);

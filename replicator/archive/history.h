@@ -46,9 +46,6 @@ struct Catalog {
     Catalog complete(const DamagedBases& damaged = {}) const;
     // The end of the history: the last log file of the highest epoch. Null: there is none.
     const ArchivedFile* tip() const;
-    // True: a later base is accepted, so no node judges this offer. It may be an accepted base
-    // whose hashes have come back from a copy. So it expires as a base does.
-    bool is_superseded(const ArchivedFile& offer) const;
     // The ids in `parts` that belong to no file.
     std::vector<uint64_t> unfinished() const;
 };

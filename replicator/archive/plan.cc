@@ -272,11 +272,8 @@ class Planner {
 
 }  // namespace
 
-bool Timeline::spans(const ArchivedFile& base) const {
-    const auto has = [&](const ArchivePoint& point) {
-        return point == logs.front()->from || file_at(*this, point.position) != nullptr;
-    };
-    return has(base.from) && has(base.last);
+bool Timeline::has(const ArchivePoint& point) const {
+    return point == logs.front()->from || file_at(*this, point.position) != nullptr;
 }
 
 const ArchivedFile* Timeline::first_base(const Catalog& catalog) const {
@@ -316,6 +313,16 @@ std::vector<Timeline> timelines_of(const Catalog& catalog) {
             });
     }
     return timelines;
+}
+
+std::vector<ArchivedFile> open_offers(const Catalog& catalog) {
+    std::vector<ArchivedFile> open = catalog.offers;
+    if (open.empty() || catalog.logs.empty()) return open;
+    const Timeline last = timelines_of(catalog).front();
+    std::erase_if(open, [&](const ArchivedFile& offer) {
+        return offer.from.position <= catalog.tip()->last.position && !last.has(offer.from);
+    });
+    return open;
 }
 
 Result<RestorePlan> plan_restore(const HistoryFolder& history, const Catalog& catalog,

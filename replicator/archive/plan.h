@@ -18,12 +18,17 @@ struct Timeline {
     // A later timeline has discarded the other files. A branch that begins with a GAP shares none.
     bool is_branch = false;
 
-    // Whether `base` may belong to this timeline, judged by names. Only the records can prove it.
-    bool spans(const ArchivedFile& base) const;
+    // Whether these may belong to this timeline, judged by names. Only the records can prove it.
+    bool has(const ArchivePoint& point) const;
+    bool spans(const ArchivedFile& base) const { return has(base.from) && has(base.last); }
     const ArchivedFile* first_base(const Catalog& catalog) const;  // that it spans; null: none
 };
 // The first one ends at Catalog::tip(). Pure.
 std::vector<Timeline> timelines_of(const Catalog& catalog);
+
+// The offers from which the last timeline leads on, or that it has yet to reach. No other offer can
+// be checked. It may be an accepted base whose hashes have come back from a copy. Pure.
+std::vector<ArchivedFile> open_offers(const Catalog& catalog);
 
 // The end of the history; the last record up to a time; or a position. Commits that a failover
 // discarded are found only by their position. If a clock has gone back, the history may pass a time

@@ -24,7 +24,7 @@ UtcTime latest_shown(const Catalog& catalog, UtcTime limit) {
 }
 
 Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, UtcTime before,
-                         UtcTime horizon) {
+                         const std::set<uint64_t>& kept_offers) {
     const auto is_old = [&](const StoredObject& object) { return object.written < before; };
     for (const uint64_t id : catalog.unfinished()) {
         const std::vector<StoredObject>& parts = catalog.parts.at(id);
@@ -34,7 +34,7 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
     // Remove an offer before its hashes: without them it counts as accepted.
     std::set<uint64_t> needed;
     for (const ArchivedFile& offer : catalog.offers) {
-        if (offer.time < (catalog.is_superseded(offer) ? horizon : before))
+        if (offer.time < before && !kept_offers.contains(offer.id))
             TANIST_TRY(history.remove(offer));
         else
             needed.insert(offer.sequence);
@@ -46,6 +46,16 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
         if (is_old(object)) TANIST_TRY(history.remove(object.name));
     }
     return ok_status();
+}
+
+// An offer that cannot be checked may be the only base before a gap.
+std::set<uint64_t> offers_to_keep(const Catalog& recent, UtcTime horizon) {
+    std::set<uint64_t> ids;
+    for (const ArchivedFile& offer : recent.offers) {
+        if (offer.time >= horizon) ids.insert(offer.id);
+    }
+    for (const ArchivedFile& offer : open_offers(recent)) ids.erase(offer.id);
+    return ids;
 }
 
 // The last moment before `time` at which a timeline with a base ends. Without one: `time`.
@@ -124,7 +134,8 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     // The store dates the parts, and its clock may be behind.
     const UtcTime stores_now = std::min(now, std::max(store_time, catalog.last_written));
-    TANIST_TRY(remove_unfinished(history, catalog, stores_now - kAbandonedAfter, horizon));
+    TANIST_TRY(remove_unfinished(history, catalog, stores_now - kAbandonedAfter,
+                                 offers_to_keep(recent, horizon)));
     const Catalog usable = catalog.complete(damaged);
     Result<RestorePlan> oldest = plan_restore(history, usable, horizon);
     // If the horizon lies in a gap, the state before the gap may have lasted until then.
@@ -146,7 +157,7 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
 
 Status remove_history(const HistoryFolder& history) {
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
-    TANIST_TRY(remove_unfinished(history, catalog, UtcTime::max(), UtcTime::max()));
+    TANIST_TRY(remove_unfinished(history, catalog, UtcTime::max(), {}));
     for (const ArchivedFile& file : catalog.bases) TANIST_TRY(history.remove(file));
     for (const ArchivedFile& file : catalog.logs) TANIST_TRY(history.remove(file));
     TANIST_TRY(history.remove("origin"));

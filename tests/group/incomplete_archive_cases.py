@@ -104,6 +104,29 @@ def the_doctor_fails_an_archive_that_was_put_back_beside_a_running_engine(lab):
     assert 'has lost the commits' in str(lab.tanist('doctor', 'a/x.db'))
 
 
+def accept_base_beside_a_mirror(lab):
+    """Returns the base of a replica. The primary has accepted it, and the mirror still has its hashes."""
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), (before := bases())
+    start(lab, 'b', '--base-every', '200ms'), lab.add('a/x.db', 'b'), (offer := eventually(lambda: set(bases()) - set(before)).pop())
+    lab.kill('a', 'b'), copy_into('mirror', 'archive'), start(lab, 'a'), eventually(lambda: not glob.glob('archive/*/hashes/*')), lab.stop('a')
+    return offer
+
+
+@case
+def hashes_that_come_back_from_a_mirror_delete_no_base_before_a_gap_of_an_archive(lab):
+    offer = accept_base_beside_a_mirror(lab)
+    run('a/x.db', 'INSERT INTO t VALUES(2)'), copy_into('archive', 'mirror'), (before := bases()), start(lab, 'a')
+    assert eventually(lambda: set(bases()) - set(before)) and offer in bases()
+
+
+@case
+def a_base_whose_hashes_come_back_into_an_archive_counts_again(lab):
+    offer = accept_base_beside_a_mirror(lab)
+    start(lab, 'a', '--base-every', '200ms'), commit(lab, 'a', 2), eventually(lambda: len(bases()) > 2), lab.stop('a')
+    copy_into('archive', 'mirror'), start(lab, 'a'), eventually(lambda: not glob.glob('archive/*/hashes/*'))
+    assert offer in bases()
+
+
 @case
 def a_repeated_restore_without_room_serves_no_group_that_lacks_a_database(lab):
     words = '--archive', lab.folder + '/archive', '--restore-if-missing', 'true'
