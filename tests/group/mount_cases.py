@@ -34,6 +34,19 @@ def a_disk_that_returns_after_a_promotion_takes_nothing_back(lab):
 
 
 @case
+def no_rename_fills_a_mount_point(lab):
+    unmounted(lab), lab.start('b'), misses_disk(lab, 'b'), eventually(lambda: lab.databases('b')['pending'] == 2)
+    os.rename('a/y.db', 'a/t/y.db'), eventually(lambda: not os.path.exists('b/y.db'))
+    assert not glob.glob('b/t/*')
+    mount(lab), shows('b/t/y.db')
+
+
+@case
+def a_container_that_gets_the_bare_mount_point_misses_its_disk(lab):
+    unmounted(lab), lab.mount('b/t', '--bind', 'b/t'), lab.start('b'), misses_disk(lab, 'b')
+
+
+@case
 def a_former_primary_fills_no_mount_point(lab):
     unmounted(lab, 'a'), lab.fail_over(), lab.start('a')
     insert(lab.waiting('b/t/x.db'), 2), misses_disk(lab, 'a')

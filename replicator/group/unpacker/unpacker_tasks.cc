@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "replicator/group/mounts.h"
 #include "replicator/group/unpacker/unpacker.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
@@ -64,8 +65,9 @@ std::optional<KnownFile> rename_at_rest(const Layout& layout, const Pack::Change
                                         KnownFile known) {
     const std::string from = layout.path_of(change.old_name);
     const std::string to = layout.path_of(change.name);
-    if (!is_at_rest(from, known.place) || !make_parents(layout.root(), change.name) ||
-        path_exists(to + "-wal") || path_exists(to + "-journal") || !rename_to_new(from, to))
+    if (!is_at_rest(from, known.place) || !check_mounts(layout, directory_part(change.name)) ||
+        !make_parents(layout.root(), change.name) || path_exists(to + "-wal") ||
+        path_exists(to + "-journal") || !rename_to_new(from, to))
         return std::nullopt;
     if (const Result<FileStamp> stamp = stamp_of(to)) known.place.stamp = *stamp;
     note(NoteLevel::info, "database renamed", {{"name", change.name}, {"from", change.old_name}});
