@@ -30,6 +30,7 @@ Result<bool> is_proved(const std::function<Result<bool>()>& compare);
 
 // corrupt: the file lacks a logged page. Layout::changed() then exists, so the extension's last
 // close writes nothing back. Only the pages that were logged last are compared. io: as is_proved().
+// The same holds for a WAL from before the last clean stop.
 // A pack is also compared if it was written since a clean stop; it gets no Layout::changed().
 // Opens no connection, and other programs may use the database meanwhile.
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "replicator/apply/wal_writer.h"
+#include "replicator/group/directory.h"
 #include "replicator/log/clean_stop.h"
 #include "replicator/os/notes.h"
 #include "replicator/sqlite/shared_lock.h"
@@ -13,7 +14,8 @@
 namespace tanist {
 namespace {
 
-constexpr uint64_t kImagesMax = 8192;  // a start looks no further back in the log
+constexpr uint64_t kImagesMax = 8192;   // a start looks no further back in the log
+constexpr uint64_t kRecordsMax = 8192;  // the same
 
 Result<WalHeader> read_wal_header(const File& wal) {
     std::array<uint8_t, kWalHeaderBytes> bytes;
@@ -64,6 +66,39 @@ Result<bool> lacks_logged_page(const std::string& db, Log& log) {
            TANIST_TRY(wal.stat()).inode == TANIST_TRY(stat_path(db + "-wal")).inode;
 }
 
+Result<bool> has_frame(const File& wal, const WalHeader& header, uint32_t frame) {
+    if (TANIST_TRY(wal.stat()).bytes < wal_frame_offset(frame + 1, header.page_bytes)) return false;
+    std::array<uint8_t, kWalFrameHeaderBytes> bytes;
+    TANIST_TRY(wal.read_exactly_at(wal_frame_offset(frame, header.page_bytes), bytes));
+    return decode_wal_frame_header(bytes).salt == header.salt;
+}
+
+// True if the file is as a clean stop has left it, and its WAL is from before that stop. SQLite
+// would put the old pages over the newer ones. The last WAL, if it is whole, changes nothing.
+Result<bool> has_earlier_wal(const Layout& layout, Log& log, const FileStat& file) {
+    const auto stop = decode_clean_stop(TANIST_TRY(read_if_there(layout.clean_stop(), 4096)));
+    if (!stop || stop->log_end != log.end() || stop->db_inode != file.inode ||
+        stop->db_modified_ns != file.modified_ns)
+        return false;
+    const File wal = TANIST_TRY(File::open_unchecked(layout.db + "-wal", File::Mode::read));
+    const WalHeader header = TANIST_TRY(read_wal_header(wal));
+    if (!TANIST_TRY(has_frame(wal, header, 1))) return false;
+    const std::unique_ptr<LogReader> reader = log.reader();
+    const uint64_t end = log.end().position.lsn.value;
+    bool is_last = true;
+    for (uint64_t lsn = end; lsn > 0 && end - lsn < kRecordsMax; --lsn) {
+        const std::optional<RecordHeader> record = TANIST_TRY(reader->header_if_there(Lsn(lsn)));
+        if (!record || record->kind == RecordKind::gap) break;
+        if (!TANIST_TRY(reader->takes_effect(*record))) continue;
+        if (WalSalt{record->wal.salt1, record->wal.salt2} == header.salt)
+            return !is_last || !TANIST_TRY(has_frame(wal, header, record->wal.frame));
+        is_last = false;
+    }
+    // Only a copy that keeps times is written before it is made.
+    const FileStamp stamp = TANIST_TRY(stamp_of(wal.path()));
+    return stamp.modified_ns < file.modified_ns && file.modified_ns <= stamp.born_ns;
+}
+
 constexpr uint64_t kChangeNoteBytes = 16;  // of Layout::changed()
 
 // The last close of any program joins file and WAL, and removes the proof. So the refused file is
@@ -84,6 +119,16 @@ Status refuse_joined_file(const Layout& layout, const FileStat& file) {
         " was written after it did not fit its -wal, so it may be damaged; let a replica take "
         "over, or if you moved the -wal away first or restored again, remove " +
         layout.misfit());
+}
+
+Error refuse_misfit(const Layout& layout, const FileStat& file, const std::string& sentence) {
+    const Status kept = replace_file(layout.misfit(), encode_misfit(file));
+    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
+    if (!kept || !changed) {
+        note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
+             {{"reason", (kept ? changed.error() : kept.error()).message}});
+    }
+    return corrupt(sentence);
 }
 
 // For a pack without a WAL.
@@ -169,6 +214,13 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     const Result<FileStat> file = stat_path(layout.db);
     if (!file && file.error().code != Errc::not_found) return file.error();
     if (!file) return ok_status();
+    if (!layout.is_group() &&
+        TANIST_TRY(is_proved([&] { return has_earlier_wal(layout, log, *file); }))) {
+        return refuse_misfit(layout, *file,
+                             layout.db +
+                                 "-wal is older than its database, as from a copy, and would undo "
+                                 "commits; end all programs and move that -wal away");
+    }
     // The last engine has seen a restored file, too, and only its note says so.
     const FileStat change = TANIST_TRY(stat_if_there(layout.changed()));
     const bool has_lost_note = change.inode != 0 && change.bytes < kChangeNoteBytes;
@@ -181,15 +233,11 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     if (noted && !has_lost_note && std::ranges::any_of(*noted, std::identity())) return ok_status();
     if (!TANIST_TRY(is_proved([&] { return lacks_logged_page(layout.db, log); })))
         return ok_status();
-    const Status kept = replace_file(layout.misfit(), encode_misfit(*file));
-    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
-    if (!kept || !changed) {
-        note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
-             {{"reason", (kept ? changed.error() : kept.error()).message}});
-    }
-    return corrupt(layout.db +
-                   " does not fit its -wal, because it lacks earlier commits; if you restored it, "
-                   "end its programs and move that -wal away, otherwise let a replica take over");
+    return refuse_misfit(
+        layout, *file,
+        layout.db +
+            " does not fit its -wal, because it lacks earlier commits; if you restored it, "
+            "end its programs and move that -wal away, otherwise let a replica take over");
 }
 
 Status forget_misfit(const Layout& layout) {
