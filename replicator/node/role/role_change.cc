@@ -22,7 +22,6 @@ constexpr const char* kFenceIsUnwritten =
 
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
-constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
 constexpr Nanos kRoleChangePoll = 1ms;
 constexpr Nanos kCapturePoll = 100us;  // writers wait meanwhile
@@ -114,6 +113,12 @@ Status extend_log(Engine& engine, Instant give_up) {
     return ok_status();
 }
 
+// If this node votes, a higher epoch takes effect only with its token.
+Superseded own_vote(const Site& site) {
+    const auto& guard = site.host.epoch_guard();
+    return {guard.votes() ? Epoch(0) : guard.promised(), "a vote of this node"};
+}
+
 }  // namespace
 
 // -- the start
@@ -123,6 +128,8 @@ Status RoleChange::start() {
     if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
     TANIST_TRY(keep_shown_fence(site_, role_));
+    if (const Superseded vote = own_vote(site_); vote.epoch > role_.file().epoch)
+        return demote(vote);
     Furthest furthest;
     if (role_.file().superseded_by.value == 0 && !role_.file().boot.empty()) {
         auto news =
@@ -152,7 +159,7 @@ Status RoleChange::start() {
 
 void RoleChange::maintain() {
     if (!site_.host.epoch_guard().votes() && role_.engine()) {
-        const Superseded vote{site_.host.epoch_guard().promised(), "a vote of this node"};
+        const Superseded vote = own_vote(site_);
         supersede(vote.epoch > successor_.epoch ? vote : successor_);
     }
     if (role_.shipper()) role_.shipper()->beat();
@@ -171,29 +178,6 @@ void RoleChange::maintain() {
     // A replica has no fence, and may be elected. So an operator's fence defers the demotion.
     if (demotion_due_ && role_.engine() && !is_fenced_by_operator())
         give_way("it is no longer the holder of its epoch");
-}
-
-// Completes an interrupted promotion whose node file already says "primary". If the database is
-// still marked as a replica's, no process wrote to it since it reached its log's end. Then WRITE is
-// held until the engine watches, as in a promotion.
-Status RoleChange::finish_opening() {
-    std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kOpeningPatience));
-    // This node was silent during that wait, so another one may have been promoted.
-    if (!site_.host.epoch_guard().votes()) {
-        NodeFile self = role_.file();
-        self.role = Role::fenced;  // as in refuse_successor()
-        const auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, self, nullptr));
-        if (news) {
-            hold.reset();
-            return demote(*news);
-        }
-    }
-    const bool untouched = role_.was_cut_short() && TANIST_TRY(hold->is_marked());
-    TANIST_TRY(hold->set_writable(true));
-    if (untouched) TANIST_TRY(role_.start_engine(true, false));
-    hold.reset();
-    if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
-    return open_gate(std::nullopt);
 }
 
 // -- fence

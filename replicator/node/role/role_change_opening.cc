@@ -10,6 +10,7 @@ namespace {
 
 // A member on a busy machine must not lead the operator to `unfence --force`.
 constexpr Nanos kUnfencePatience = 5s;
+constexpr Nanos kOpeningPatience = 5s;
 
 constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
 constexpr const char* kCannotOpen = "it is the primary, and takes no writes yet: ";
@@ -87,6 +88,29 @@ void RoleChange::continue_opening() {
     const std::string problem = opened ? "" : kCannotOpen + opened.error().message;
     if (!opened && site_.control.problem(Topic::opening).empty()) note(NoteLevel::error, problem);
     site_.control.set_problem(Topic::opening, problem);
+}
+
+// Completes an interrupted promotion whose node file already says "primary". If the database is
+// still marked as a replica's, no process wrote to it since it reached its log's end. Then WRITE is
+// held until the engine watches, as in a promotion.
+Status RoleChange::finish_opening() {
+    std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kOpeningPatience));
+    // This node was silent during that wait, so another one may have been promoted.
+    if (!site_.host.epoch_guard().votes()) {
+        NodeFile self = role_.file();
+        self.role = Role::fenced;  // as in refuse_successor()
+        const auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, self, nullptr));
+        if (news) {
+            hold.reset();
+            return demote(*news);
+        }
+    }
+    const bool untouched = role_.was_cut_short() && TANIST_TRY(hold->is_marked());
+    TANIST_TRY(hold->set_writable(true));
+    if (untouched) TANIST_TRY(role_.start_engine(true, false));
+    hold.reset();
+    if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
+    return open_gate(std::nullopt);
 }
 
 }  // namespace tanist
