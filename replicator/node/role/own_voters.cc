@@ -40,12 +40,17 @@ Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self) {
         return OwnVoters{.votes = true, .id = newest.id};
     }
     const char* what = list.version == 0 ? " is gone" : " is older than the ballot";
+    const std::string remedy =
+        path_exists(layout.forgot_voters())
+            ? "stop this node and repeat: tanist members forget-voters " + layout.argument()
+            : "copy that file from another voter and start this one again";
     return OwnVoters{
         .votes = true,
         .id = voted ? voted->id : failover::ConfigId{},
         .missing = layout.members() + what +
                    ", so this node decides nothing until another voter hands it the list; if none "
-                   "does, copy that file from another voter and start this one again"};
+                   "does, " +
+                   remedy};
 }
 
 Status prepare_member_list(const Layout& layout, const Settings& settings, Role role) {

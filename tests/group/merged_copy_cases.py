@@ -1,0 +1,61 @@
+"""An old copy is merged into a node's folder, so files come back that were gone."""
+from groups import *
+from limit_cases import single_pair
+from schema_cases import for_group_and_single
+from voter_cases import elect
+
+
+def shell(command):
+    subprocess.run(command, shell=True, check=True)
+
+
+def refuses_old_wal(lab, merge, closes_between):
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), insert(db := lab.waiting('a/x.db', 'applied:1'), 2), shell('cp -a a old')
+    if closes_between:
+        db.close(), eventually(lambda: not os.path.exists('a/x.db-wal')), (db := lab.waiting('a/x.db', 'applied:1'))
+    insert(db, 3), db.close(), lab.stop('a'), shell(merge)
+    assert all('move that -wal away' in lab.refusal('--db', 'a/x.db') for _ in range(2))
+    os.remove('a/x.db-wal'), lab.serve('a', '--db', 'a/x.db'), insert(lab.waiting('a/x.db', 'applied:1'), 4)
+    assert values('b/x.db')[-3:] == [2, 3, 4]
+
+
+@case
+def an_earlier_wal_that_comes_back_undoes_no_commit(lab):
+    refuses_old_wal(lab, 'cp old/x.db-wal a', True)
+
+
+@case
+def the_start_of_the_last_wal_that_comes_back_undoes_no_commit(lab):
+    refuses_old_wal(lab, 'cp old/x.db-wal a', False)
+
+
+@case
+def the_wal_of_another_database_that_comes_with_its_time_undoes_no_commit(lab):
+    create('other.db'), insert(other := sqlite3.connect('other.db', isolation_level=None), 9), shell('cp -a other.db-wal kept'), other.close()
+    if subprocess.check_output(['stat', '-c', '%W', 'kept']).strip() == b'0':
+        raise Skipped('it needs birth times')
+    refuses_old_wal(lab, 'cp -a kept a/x.db-wal', False)
+
+
+@for_group_and_single
+def a_primary_whose_ballot_is_later_than_its_node_file_takes_no_write(lab, node):
+    lab.stop('a'), shell('cp -a a old'), lab.start('a'), insert(db := lab.waiting('a/x.db', 'applied:1'), 2), db.close()
+    lab.must('switchover', node('a'), '--to', lab.endpoint('b')), lab.stop('b'), lab.stop('a'), shell('cp -a old/. a'), lab.start('a')
+    assert failure(lab.waiting('a/x.db', 'async'), 'INSERT INTO t VALUES(9)')
+
+
+@case
+def a_ballot_that_comes_back_after_forget_voters_names_that_command(lab):
+    _, node, _ = elect(lab, 'abc', 'durable:1')
+    lab.kill(*'abc'), shell(f'cp -a {node} old'), lab.must('members', 'forget-voters', node), shell(f'cp -an old/. {node} || true')
+    lab.options = ()
+    lab.start(node), eventually(lambda: 'forget-voters' in lab.problems(node))
+
+
+@case
+def the_doctor_names_a_log_that_was_set_aside(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('b')
+    for segment in glob.glob('b/.group-tanist/log/*'):
+        open(segment, 'r+b').write(b'garbage')
+    lab.start('b'), lab.streams('a')
+    assert 'log-damaged' in str(lab.tanist('doctor', 'b'))
