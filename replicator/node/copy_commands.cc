@@ -67,10 +67,7 @@ Json degrade(const Site& site, const RunningRole& role, bool ordered) {
                     "tanist status " +
                     site.layout.argument()));
     }
-    if (!ordered) {
-        site.control->order.store({});
-        site.control->degraded.store(0);
-    }
+    if (!ordered) release_degrade(site.control);
     const Status done = ordered ? order_degrade(site.control) : ok_status();
     return done ? success() : failure(done.error());
 }

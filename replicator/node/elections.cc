@@ -43,9 +43,7 @@ Status Elections::open(const NodeKey& self) {
     was_away_ = found.votes;
     TANIST_TRY(suspect_restored_directory(found.votes));
     if (!found.votes) {
-        site_.control->lease_deadline_ns.store(0);
-        site_.control->writers_wait.store(0);
-        site_.control->confirmations.store(0);
+        forget_lease(site_.control);
         const Epoch promised = TANIST_TRY(manual_promise(site_.layout, self_));
         site_.host.epoch_guard().promise(promised);
         return ok_status();

@@ -134,9 +134,7 @@ void Node::check_log_key() {
     const Settings& settings = options_.settings;
     if (!settings.encrypt_at_rest) return control_->log_seal.store(LogSeal::plain);
     if (!settings.log_key) return;  // a witness
-    const auto file = find_log_cipher(layout_, settings);
-    const bool is_kept = file && *file && (*file)->id() == settings.log_key->id();
-    control_->log_seal.store(is_kept ? LogSeal::sealed : LogSeal::key_is_gone);
+    control_->log_seal.store(seal_with(*settings.log_key, layout_, settings));
 }
 
 // A deploy may turn a link in the path to another release. Applications then open another file.

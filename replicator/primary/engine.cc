@@ -16,6 +16,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/ship_lock.h"
+#include "replicator/peer/local/without_daemon.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture_loop.h"
@@ -55,7 +56,8 @@ struct Engine::State {
     Control control;
     DeathNotice life;
     std::shared_ptr<Log> log;
-    std::unique_ptr<ArchiveCommandLoop> archive;  // null: no archive_command
+    std::shared_ptr<const LogCipher> sealing_key;  // null: new records are plain
+    std::unique_ptr<ArchiveCommandLoop> archive;   // null: no archive_command
     std::unique_ptr<CaptureLoop> capture;
     std::unique_ptr<ShipLoop> ship;
     std::unique_ptr<Verifier> verifier;
@@ -151,19 +153,7 @@ Status Engine::State::open(const SqliteApi& api) {
                        layout.argument());
     auto made =
         TANIST_TRY(set_up_primary(layout, options.stands_in ? Viewer::engine : Viewer::service));
-    if (options.host == nullptr && has_voters(layout)) {
-        return Error{Errc::refused, layout.db +
-                                        " is a member of a group that elects its primary, "
-                                        "which takes a tanistd: tanistd --db " +
-                                        layout.argument() + " --listen ENDPOINT"};
-    }
-    if (options.host == nullptr && made.superseded_by.value != 0) {
-        return Error{Errc::refused, layout.db + " was superseded by epoch " +
-                                        std::to_string(made.superseded_by.value) +
-                                        ", and becomes a replica when its tanistd is started: "
-                                        "tanistd --db " +
-                                        layout.argument() + " --listen ENDPOINT"};
-    }
+    if (options.host == nullptr) TANIST_TRY(check_needs_no_daemon(layout, made));
     if (options.host == nullptr) ship_lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     identity = TANIST_TRY(load_or_create_identity(layout.identity()));
     if (options.host == nullptr) TANIST_TRY(convert_member_list(layout));
@@ -177,6 +167,7 @@ Status Engine::State::open(const SqliteApi& api) {
         auto news = TANIST_TRY(find_newer_epoch(layout, options.settings, node, &options.furthest));
         if (news) fence(*news);
     }
+    if (options.host == nullptr && !path_exists(layout.promise())) forget_lease(control);
     control->wal_inode.store(0);
     life.post(control->engine_life);
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
@@ -190,6 +181,7 @@ Status Engine::State::open(const SqliteApi& api) {
     auto log_wanted = TANIST_TRY(log_options(layout, options.settings));
     log_wanted.sync_later = true;
     control->log_seal.store(log_wanted.seal ? LogSeal::sealed : LogSeal::plain);
+    if (log_wanted.seal) sealing_key = log_wanted.cipher;
     log = std::move(options.log);
     if (!log || !log->pass_to_primary())
         log = TANIST_TRY(Log::open(layout.log(), node.group, log_wanted));
@@ -522,8 +514,12 @@ bool Engine::finished(std::string* reason) const {
 }
 
 void Engine::wait_finished(int wake_fd) {
-    for (std::string reason; !finished(&reason) && !wait_readable(wake_fd, 500ms);)
+    for (std::string reason; !finished(&reason) && !wait_readable(wake_fd, 500ms);) {
         report_long_sync(state_->control, state_->layout);
+        if (const auto& key = state_->sealing_key)
+            state_->control->log_seal.store(
+                seal_with(*key, state_->layout, state_->options.settings));
+    }
 }
 
 bool Engine::superseded() const { return state_->superseded.load(); }

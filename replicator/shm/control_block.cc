@@ -504,6 +504,12 @@ std::optional<ComparisonResult> Control::unkept_result() const {
     return result;
 }
 
+void forget_lease(const Control& control) {
+    control->lease_deadline_ns.store(0);
+    control->writers_wait.store(0);
+    control->confirmations.store(0);
+}
+
 LeaseGate lease_gate(const ControlBlock& block, Instant now) {
     const int64_t deadline_ns = block.lease_deadline_ns.load(std::memory_order_acquire);
     if (deadline_ns == 0) return LeaseGate::open;

@@ -253,6 +253,8 @@ enum class LeaseGate { open, wait, closed };
 // A writer without a lease gets SQLITE_BUSY for this long, and SQLITE_READONLY afterwards.
 constexpr Nanos kWithoutLeaseBusy = std::chrono::seconds(1);
 LeaseGate lease_gate(const ControlBlock& block, Instant now);
+// For a node without voters. It may have had some earlier in this boot.
+void forget_lease(const Control& control);
 
 // Whether commits can rely on the engine, judged by the control block. If a commit is visible
 // before the call and the answer is `at_work`, the engine captures the commit, unless a process is

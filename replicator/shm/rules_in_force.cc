@@ -169,6 +169,11 @@ Status order_degrade(const Control& control) {
     return ok_status();
 }
 
+void release_degrade(const Control& control) {
+    control->order.store({});
+    control->degraded.store(0);
+}
+
 bool is_waived(const Control& control, const AckRule& rule) {
     const DegradeOrder order = control->order;
     return order.given != 0 && !order.counts.meet(rule, control->peers);

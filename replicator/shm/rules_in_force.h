@@ -49,6 +49,7 @@ constexpr AckRule kRuleOfMaxLag{AckLevel::durable, 1, false};
 bool is_order_needless(const Control& control, ReplicaCounts counts, Instant now);
 // refused: it would be needless.
 Status order_degrade(const Control& control);
+void release_degrade(const Control& control);  // also one that a timeout has begun
 bool is_waived(const Control& control, const AckRule& rule);
 // The first rule that the order waives; nothing if there is none.
 std::optional<AckRule> waived_rule(const Control& control, Instant now);

@@ -4,7 +4,7 @@ import signal
 import socket
 
 from groups import *
-from sync_cases import A, B, set_up
+from sync_cases import A, B, set_up, start
 
 IN_THREAD = f'file:{A}?ship=thread'
 
@@ -15,11 +15,11 @@ def without_daemon(lab):
 
 def application(lab, script, loads=True):
     """Runs the script in a process of its own. Returns what it and its children print."""
-    start = f"""
+    loading = f"""
         import sys; sys.path.insert(0, {os.path.dirname(__file__)!r})
         from ship_thread_cases import *
         (loader := sqlite3.connect(':memory:')).enable_load_extension(True), loader.load_extension('{lab.build}/tanist.so')"""
-    done = subprocess.run([sys.executable, '-Bu', '-c', 'if 1:' + start * loads + script], capture_output=True, text=True,
+    done = subprocess.run([sys.executable, '-Bu', '-c', 'if 1:' + loading * loads + script], capture_output=True, text=True,
                           timeout=2 * PATIENCE)
     assert done.returncode == 0 and not done.stderr, (done.returncode, done.stderr)
     return done.stdout.split()
@@ -132,3 +132,46 @@ def an_engine_thread_sets_the_wal_of_a_replaced_file_aside(lab):
     assert application(lab, """
         insert(db := connect(), 2), shows(B, 1, 2), os.rename('backup', A), db.close()
         commit(8), print(*values(A)), shows(B, *values(A))""") == ['7', '8']
+
+
+def kill_promotion_before_its_mark(lab):
+    create(A, 1), set_up(lab), lab.kill('a'), lab.stop('b')
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        start(lab, 'b')
+    os.symlink('x.db-tanist/node', 'stop'), beside(lab.tanist, 'promote', B, '--force', '--accept-loss', '--assert-fenced', 'a', '--yes')
+    while os.waitpid(lab.nodes['b'].pid, os.WUNTRACED) and 'mark_pending' not in open(B + '-tanist/node').read():
+        lab.nodes['b'].send_signal(signal.SIGCONT)
+    lab.kill('b')
+
+
+@case
+def an_engine_thread_takes_no_write_before_a_promotion_has_ended(lab):
+    kill_promotion_before_its_mark(lab)
+    assert application(lab, """
+        with contextlib.suppress(sqlite3.Error): commit(2, 'file:b/x.db?ship=thread'), print('passed')""") == []
+    start(lab, 'b'), insert(lab.connect(B), 3)
+
+
+@case
+def an_engine_thread_takes_writes_after_forget_voters(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'b'), start(lab, 'c'), lab.add(A, 'b'), lab.add(A, 'c'), start(lab, 'a', *AUTOMATIC)
+    eventually(lambda: (lab.must('status', A)['failover'] or {}).get('gate') == 'open'), lab.must('pause', A)
+    [lab.stop(node) for node in 'bca'], [lab.must('members', 'forget-voters', node + '/x.db') for node in 'abc'], start(lab, 'b')
+    application(lab, """
+        commit(2)"""), shows(B, 1, 2)
+
+
+@case
+def an_engine_thread_reports_that_its_key_file_is_gone(lab):
+    create(A, 1), lab.must('init', A), lab.must('log', 'make-key', 'a.key')
+    open(A + '-tanist/tanist.toml', 'a').write(f'encrypt_at_rest = true\nencrypt_at_rest_key = "{lab.folder}/a.key"\n')
+    application(lab, f"""
+        insert(db := connect(), 2), os.remove('a.key'), eventually(lambda: "key's" in subprocess.getoutput('{lab.build}/tanist status {A}'))""")
+
+
+@case
+def a_release_beside_an_engine_thread_ends_the_degrade_of_a_timeout(lab):
+    without_daemon(lab), lab.stop('b')
+    assert 'degraded' not in application(lab, f"""
+        (db := connect()).executescript("PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='100ms'; PRAGMA tanist_on_timeout=degrade")
+        insert(db, 2), print(subprocess.getoutput('{lab.build}/tanist degrade {A} --release && {lab.build}/tanist status {A}'))""")

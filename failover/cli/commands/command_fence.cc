@@ -70,7 +70,7 @@ Status degrade_without_daemon(const Options& options, const Layout& layout) {
     const Control control = TANIST_TRY(Control::open(layout.control(), false, false));
     if (static_cast<Role>(control->role.load()) != Role::primary)
         return refused(options.target + " is not the primary, or is just starting");
-    if (options.release) control->order.store({});
+    if (options.release) release_degrade(control);
     const Status done = options.release ? ok_status() : order_degrade(control);
     audit_outcome(layout, options.release ? "degrade --release" : "degrade", layout.db, done);
     return done;

@@ -25,6 +25,11 @@ Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout,
     return load_log_key(layout.log_key());
 }
 
+LogSeal seal_with(const LogCipher& key, const Layout& layout, const Settings& settings) {
+    const auto file = find_log_cipher(layout, settings);
+    return file && *file && (*file)->id() == key.id() ? LogSeal::sealed : LogSeal::key_is_gone;
+}
+
 Result<LogOptions> log_options(const Layout& layout, const Settings& settings) {
     LogOptions options;
     options.recent_bytes = 8u << 20;
