@@ -247,12 +247,14 @@ Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole) {
 }
 
 Result<Json> command_node_when_ready(const Options& ask, Kind kind, Nanos patience) {
-    const Instant give_up = boot_now() + patience;
+    const Instant began = boot_now(), give_up = began + patience;
     for (bool printed = ask.json;; printed = true) {
         Json answer;
         Result<Json> result = command_node(ask, kind, patience, &answer);
         const double wait = real(answer, "wait_seconds").value_or(0);
-        const Nanos delay = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
+        Nanos delay = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
+        // A node takes only so many commands from one key, and a fence may be the next one.
+        if (is_node_address(ask.target)) delay = std::max(delay, (boot_now() - began) / 4);
         if (result || ask.dry_run || wait <= 0 || boot_now() + delay >= give_up) return result;
         if (!printed) print_line("Waiting: " + result.error().message);
         pause_for(delay);

@@ -342,3 +342,19 @@ def a_member_without_a_key_gets_no_vote_beside_members_with_keys(lab):
 @case
 def a_fence_right_after_a_removal_waits_for_the_other_replica(lab):
     keyed_cluster(lab), lab.must('members', 'remove', 'a', 'c'), subprocess.run([lab.build + '/tanist', 'fence', 'a'], check=True, capture_output=True)
+
+
+def with_operator(lab):
+    """Returns the words that command the primary from another machine."""
+    keyed_cluster(lab, 'ab'), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
+    words = f'tanist://{key(lab, "a")}@{lab.endpoint("a")[6:]}', '--as', 'anna'
+    return eventually(lambda: 'error' not in lab.tanist('switchover', *words, '--dry-run') and words)
+
+
+@case
+def a_remote_switchover_that_waits_leaves_its_key_the_fence(lab):
+    there = with_operator(lab)
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 1), eventually(lambda: lab.databases('b')['problems'])
+        assert 'is behind' in str(lab.tanist('switchover', *there, '--to', 'b'))
+    lab.must('fence', *there)
