@@ -358,3 +358,8 @@ def a_remote_switchover_that_waits_leaves_its_key_the_fence(lab):
         insert(lab.waiting('a/x.db'), 1), eventually(lambda: lab.databases('b')['problems'])
         assert 'is behind' in str(lab.tanist('switchover', *there, '--to', 'b'))
     lab.must('fence', *there)
+
+
+@case
+def a_remote_verify_of_a_group_says_what_it_has_not_compared(lab):
+    assert 'not compared' in lab.must('verify', *with_operator(lab))['warning']

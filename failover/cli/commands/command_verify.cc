@@ -3,6 +3,7 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/node_command.h"
 #include "replicator/config/node_file.h"
+#include "replicator/os/notes.h"
 #include "replicator/sqlite/integrity.h"
 #include "replicator/sqlite/sqlite_query.h"
 
@@ -105,6 +106,12 @@ Exit run(const Options& options, Kind kind) {
         report["integrity_check"] = say_integrity(found);
     }
     if (!files.is_null()) report["files"] = files;
+    if (files.is_null() && text(report, "database").ends_with(Layout::kPack)) {
+        report["warning"] =
+            "the primary's databases were not compared with its pack; for that, run this on its "
+            "machine";
+        note(NoteLevel::warning, text(report, "warning"));
+    }
     const ExitCode code = with_files(code_of(report, found), files);
     if (options.json) {
         print_json(report);
