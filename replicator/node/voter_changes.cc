@@ -90,6 +90,14 @@ void Elections::take(const MemberSaid& said) {
 void Elections::enter_answers() {
     if (!role_.engine()) return answers_.clear();
     if (answers_.empty()) return;
+    for (const Member& member : other_members()) {
+        const auto said = answers_.find(member.endpoint);
+        if (said != answers_.end() && member.witness && !said->second.facts.witness)
+            site_.control.set_notice(
+                Topic::event,
+                member.name +
+                    " is a replica, and gets no data; remove it, and add it without --witness");
+    }
     const auto enter = [this](MemberList& next, const NodeKey&) {
         for (const auto& [endpoint, said] : answers_) {
             enter_key(next, endpoint, said.facts.node);

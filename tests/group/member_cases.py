@@ -363,3 +363,10 @@ def a_remote_switchover_that_waits_leaves_its_key_the_fence(lab):
 @case
 def a_remote_verify_of_a_group_says_what_it_has_not_compared(lab):
     assert 'not compared' in lab.must('verify', *with_operator(lab))['warning']
+
+
+@case
+def a_replica_that_was_added_as_a_witness_is_reported(lab):
+    keyed_cluster(lab, 'ab'), lab.start('c'), lab.add('a', 'c', '--witness')
+    eventually(lambda: 'without --witness' in str(lab.must('status', 'a')['notice']))
+    assert 'added as a witness' in str(lab.tanist('doctor', 'a'))

@@ -405,6 +405,10 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
     const std::vector<PolledStatus> answers =
         poll_status(layout, Settings{}, replicas, kPollPatience);
     find_links(layout, status, answers, findings);
+    const auto is_listed_as_witness = [&](const std::string& endpoint) {
+        return std::ranges::any_of(
+            replicas, [&](const Member& one) { return one.witness && one.endpoint == endpoint; });
+    };
     for (const PolledStatus& said : answers) {
         const std::string& endpoint = said.endpoint;
         const Json session = session_with(status, endpoint);
@@ -430,6 +434,11 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             findings.fails("replicas",
                            endpoint + " may lack all data, because no engine has begun a log here",
                            engine_command(layout));
+        } else if (said.role == "replica" && is_listed_as_witness(endpoint)) {
+            findings.fails(
+                "replicas",
+                endpoint + " is a replica, and gets no data because it was added as a witness",
+                "remove that member, and add it without --witness");
         } else if (said.reached) {
             find_lag(session, findings);
             findings.passes("replicas", endpoint + " answers");
