@@ -74,7 +74,8 @@ void ShipLoop::complete(MemberList& list) const {
 // A new primary signs the list again, so that it outranks the lists of earlier primaries. The
 // second call does that, because writers wait for this engine during the first.
 void ShipLoop::reload_members() {
-    if (!member_polls_.allows(boot_now())) return;
+    // After a late mount, the paths lead to the files of another node.
+    if (!member_polls_.allows(boot_now()) || control_.was_removed()) return;
     keep_diverged();
     show_doubt();
     const Layout& layout = options_.layout;

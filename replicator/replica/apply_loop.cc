@@ -378,6 +378,8 @@ void ApplyLoop::run() {
         quick_turns =
             boot_now() - ready < pace.quick_turn ? std::min(quick_turns + 1, kQuickTurns) : 0;
         if (commands.empty() && shared_.to_apply.closed()) break;
+        // After a late mount, the paths lead to the files of another node. This daemon ends soon.
+        if (shared_.control.was_removed()) continue;
         begin_turn();
         for (ApplyCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
         if (syncing_)
