@@ -247,6 +247,9 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     }
     if (!file && file.error().code != Errc::not_found) return file.error();
     if (file && file->bytes > 0 && !replace) {
+        if (const auto own = list_directory(layout.directory); own && own->empty())
+            return refused(layout.directory +
+                           " is empty beside a database; mount its disk, or remove it");
         return refused(layout.db +
                        " holds another database; --replace overwrites it, "
                        "or choose another path");

@@ -54,6 +54,7 @@ Result<Json> read_facts(const std::string& path, const std::string& name) {
 // The oldest first.
 Result<std::vector<Json>> read_diverged(const Layout& layout) {
     std::vector<Json> all;
+    TANIST_TRY(check_diverged_is_there(layout));
     if (!path_exists(layout.diverged())) return all;
     const std::vector<std::string> names = TANIST_TRY(list_directory(layout.diverged()));
     for (const std::string& name : names) {

@@ -18,7 +18,15 @@ bool has_commits(const std::string& tail) {
 
 }  // namespace
 
+Status check_diverged_is_there(const Layout& layout) {
+    const std::string target = link_target(layout.diverged());
+    if (target.empty() || path_exists(layout.diverged())) return ok_status();
+    return Error{Errc::io, layout.diverged() + " is a link to " + target +
+                               ", which is missing and may have saved commits; mount it"};
+}
+
 Result<std::vector<std::string>> list_diverged(const Layout& layout) {
+    TANIST_TRY(check_diverged_is_there(layout));
     const std::string folder = layout.is_group() ? layout.diverged_files() : layout.diverged();
     const Result<std::vector<std::string>> names = list_directory(folder);
     std::vector<std::string> paths;

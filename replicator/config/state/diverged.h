@@ -12,6 +12,8 @@
 
 namespace tanist {
 
+// io: Layout::diverged() is a link that leads nowhere, as to a disk that is not mounted.
+Status check_diverged_is_there(const Layout& layout);
 // The paths of this node's saved tails that have commits. In a group: of its saved databases.
 Result<std::vector<std::string>> list_diverged(const Layout& layout);
 // The number of those paths. A group's folder is read again only after a change. Any thread.

@@ -1,0 +1,34 @@
+"""A node's disk is away at a start, and returns."""
+from groups import *
+
+
+def plug(lab, point):
+    os.makedirs('disk', 0o700, exist_ok=True), lab.mount(point, '--bind', 'disk')
+
+
+def unplug(point):
+    subprocess.run(['umount', point], check=True)
+
+
+def contents(pattern):
+    return {path: path.read_bytes() for path in pathlib.Path('disk').glob(pattern)}
+
+
+@case
+def a_replica_in_the_mount_point_leaves_log_and_databases_of_the_returned_disk_alone(lab):
+    plug(lab, 'a'), create('a/x.db', 1), lab.cluster(), lab.kill('a'), unplug('a'), lab.fail_over(), lab.start('a')
+    insert(lab.waiting('b/x.db', 'applied:1'), 2), (before := contents('x.db') | contents('.group-tanist/log/*')), plug(lab, 'a')
+    eventually(lambda: run('b/x.db', 'INSERT INTO t VALUES(3)') or lab.nodes['a'].poll() is not None)
+    assert before == contents('x.db') | contents('.group-tanist/log/*')
+
+
+@case
+def saved_commits_on_an_absent_disk_are_not_denied(lab):
+    create('a/x.db'), lab.cluster(), os.symlink('/not-mounted', 'b/.group-tanist/diverged')
+    assert 'mount it' in str(lab.tanist('diverged', 'list', 'b'))
+
+
+@case
+def an_empty_directory_beside_a_database_gets_no_advice_to_replace_it(lab):
+    create('a/x.db', 1), os.mkdir('a/x.db-tanist', 0o700)
+    assert 'mount its disk' in lab.refusal('--db', 'a/x.db', '--listen', lab.endpoint('a'))
