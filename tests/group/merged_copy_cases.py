@@ -9,13 +9,15 @@ def shell(command):
     subprocess.run(command, shell=True, check=True)
 
 
-def refuses_old_wal(lab, merge, closes_between):
+def refuses_old_wal(lab, merge, closes_between, meanwhile=lambda: None):
     single_pair(lab), lab.serve('a', '--db', 'a/x.db'), insert(db := lab.waiting('a/x.db', 'applied:1'), 2), shell('cp -a a old')
     if closes_between:
         db.close(), eventually(lambda: not os.path.exists('a/x.db-wal')), (db := lab.waiting('a/x.db', 'applied:1'))
-    insert(db, 3), db.close(), lab.stop('a'), shell(merge)
+    insert(db, 3), db.close(), lab.stop('a'), shell(merge), meanwhile()
     assert all('move that -wal away' in lab.refusal('--db', 'a/x.db') for _ in range(2))
-    os.remove('a/x.db-wal'), lab.serve('a', '--db', 'a/x.db'), insert(lab.waiting('a/x.db', 'applied:1'), 4)
+    (db := lab.connect('a/x.db')).execute('PRAGMA busy_timeout=0')
+    assert failure(db, 'INSERT INTO t VALUES(9)')
+    db.close(), os.remove('a/x.db-wal'), lab.serve('a', '--db', 'a/x.db'), insert(lab.waiting('a/x.db', 'applied:1'), 4)
     assert values('b/x.db')[-3:] == [2, 3, 4]
 
 
@@ -27,6 +29,12 @@ def an_earlier_wal_that_comes_back_undoes_no_commit(lab):
 @case
 def the_start_of_the_last_wal_that_comes_back_undoes_no_commit(lab):
     refuses_old_wal(lab, 'cp old/x.db-wal a', False)
+
+
+@case
+def an_old_wal_that_a_program_has_lengthened_undoes_no_commit(lab):
+    writes = "import os, sqlite3; (db := sqlite3.connect('a/x.db')).executescript('INSERT INTO t VALUES(8);' * 5); os._exit(0)"
+    refuses_old_wal(lab, 'cp old/x.db-wal a', False, lambda: subprocess.run([sys.executable, '-c', writes]))
 
 
 @case

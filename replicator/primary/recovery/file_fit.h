@@ -30,10 +30,12 @@ Result<bool> is_proved(const std::function<Result<bool>()>& compare);
 
 // corrupt: the file lacks a logged page. Layout::changed() then exists, so the extension's last
 // close writes nothing back. Only the pages that were logged last are compared. io: as is_proved().
-// The same holds for a WAL from before the last clean stop.
 // A pack is also compared if it was written since a clean stop; it gets no Layout::changed().
 // Opens no connection, and other programs may use the database meanwhile.
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen);
+// corrupt: the file is as a clean stop has left it, and its WAL seems to be from before that stop.
+// SQLite would put the old pages over the newer ones. io: as is_proved(). Opens no connection.
+Status refuse_earlier_wal(const Layout& layout, Log& log);
 // Until this call, a refused file stays refused if a program writes it.
 Status forget_misfit(const Layout& layout);
 

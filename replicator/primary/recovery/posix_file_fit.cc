@@ -66,35 +66,44 @@ Result<bool> lacks_logged_page(const std::string& db, Log& log) {
            TANIST_TRY(wal.stat()).inode == TANIST_TRY(stat_path(db + "-wal")).inode;
 }
 
-Result<bool> has_frame(const File& wal, const WalHeader& header, uint32_t frame) {
-    if (TANIST_TRY(wal.stat()).bytes < wal_frame_offset(frame + 1, header.page_bytes)) return false;
+// Nothing: the WAL ends before that frame.
+Result<std::optional<WalChecksum>> checksum_at(const File& wal, const WalHeader& header,
+                                               uint32_t frame) {
+    std::optional<WalChecksum> found;
+    if (TANIST_TRY(wal.stat()).bytes < wal_frame_offset(frame + 1, header.page_bytes)) return found;
     std::array<uint8_t, kWalFrameHeaderBytes> bytes;
     TANIST_TRY(wal.read_exactly_at(wal_frame_offset(frame, header.page_bytes), bytes));
-    return decode_wal_frame_header(bytes).salt == header.salt;
+    const WalFrameHeader stored = decode_wal_frame_header(bytes);
+    if (stored.salt == header.salt) found = stored.checksum;
+    return found;
 }
 
-// True if the file is as a clean stop has left it, and its WAL is from before that stop. SQLite
-// would put the old pages over the newer ones. The last WAL, if it is whole, changes nothing.
-Result<bool> has_earlier_wal(const Layout& layout, Log& log, const FileStat& file) {
+// The last WAL of the log, if it is whole, has no page that the file lacks.
+Result<bool> has_earlier_wal(const Layout& layout, Log& log) {
     const auto stop = decode_clean_stop(TANIST_TRY(read_if_there(layout.clean_stop(), 4096)));
+    const FileStat file = TANIST_TRY(stat_path(layout.db));
     if (!stop || stop->log_end != log.end() || stop->db_inode != file.inode ||
         stop->db_modified_ns != file.modified_ns)
         return false;
     const File wal = TANIST_TRY(File::open_unchecked(layout.db + "-wal", File::Mode::read));
     const WalHeader header = TANIST_TRY(read_wal_header(wal));
-    if (!TANIST_TRY(has_frame(wal, header, 1))) return false;
+    if (!TANIST_TRY(checksum_at(wal, header, 1))) return false;
     const std::unique_ptr<LogReader> reader = log.reader();
     const uint64_t end = log.end().position.lsn.value;
     bool is_last = true;
     for (uint64_t lsn = end; lsn > 0 && end - lsn < kRecordsMax; --lsn) {
         const std::optional<RecordHeader> record = TANIST_TRY(reader->header_if_there(Lsn(lsn)));
-        if (!record || record->kind == RecordKind::gap) break;
-        if (!TANIST_TRY(reader->takes_effect(*record))) continue;
-        if (WalSalt{record->wal.salt1, record->wal.salt2} == header.salt)
-            return !is_last || !TANIST_TRY(has_frame(wal, header, record->wal.frame));
+        if (!record) break;
+        if (record->kind != RecordKind::gap && !TANIST_TRY(reader->takes_effect(*record))) continue;
+        const WalPoint& at = record->wal;
+        if (WalSalt{at.salt1, at.salt2} == header.salt) {
+            if (!is_last || at.frame == 0) return !is_last;
+            return TANIST_TRY(checksum_at(wal, header, at.frame)) !=
+                   WalChecksum{at.checksum_a, at.checksum_b};
+        }
         is_last = false;
     }
-    // Only a copy that keeps times is written before it is made.
+    // A file that was written before it was made is a copy, unless the clock has gone back.
     const FileStamp stamp = TANIST_TRY(stamp_of(wal.path()));
     return stamp.modified_ns < file.modified_ns && file.modified_ns <= stamp.born_ns;
 }
@@ -119,16 +128,6 @@ Status refuse_joined_file(const Layout& layout, const FileStat& file) {
         " was written after it did not fit its -wal, so it may be damaged; let a replica take "
         "over, or if you moved the -wal away first or restored again, remove " +
         layout.misfit());
-}
-
-Error refuse_misfit(const Layout& layout, const FileStat& file, const std::string& sentence) {
-    const Status kept = replace_file(layout.misfit(), encode_misfit(file));
-    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
-    if (!kept || !changed) {
-        note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
-             {{"reason", (kept ? changed.error() : kept.error()).message}});
-    }
-    return corrupt(sentence);
 }
 
 // For a pack without a WAL.
@@ -214,13 +213,6 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     const Result<FileStat> file = stat_path(layout.db);
     if (!file && file.error().code != Errc::not_found) return file.error();
     if (!file) return ok_status();
-    if (!layout.is_group() &&
-        TANIST_TRY(is_proved([&] { return has_earlier_wal(layout, log, *file); }))) {
-        return refuse_misfit(layout, *file,
-                             layout.db +
-                                 "-wal is older than its database, as from a copy, and would undo "
-                                 "commits; end all programs and move that -wal away");
-    }
     // The last engine has seen a restored file, too, and only its note says so.
     const FileStat change = TANIST_TRY(stat_if_there(layout.changed()));
     const bool has_lost_note = change.inode != 0 && change.bytes < kChangeNoteBytes;
@@ -233,11 +225,25 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     if (noted && !has_lost_note && std::ranges::any_of(*noted, std::identity())) return ok_status();
     if (!TANIST_TRY(is_proved([&] { return lacks_logged_page(layout.db, log); })))
         return ok_status();
-    return refuse_misfit(
-        layout, *file,
+    const Status kept = replace_file(layout.misfit(), encode_misfit(*file));
+    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
+    if (!kept || !changed) {
+        note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
+             {{"reason", (kept ? changed.error() : kept.error()).message}});
+    }
+    return corrupt(layout.db +
+                   " does not fit its -wal, because it lacks earlier commits; if you restored it, "
+                   "end its programs and move that -wal away, otherwise let a replica take over");
+}
+
+Status refuse_earlier_wal(const Layout& layout, Log& log) {
+    if (layout.is_group() || !TANIST_TRY(is_proved([&] { return has_earlier_wal(layout, log); })))
+        return ok_status();
+    return corrupt(
         layout.db +
-            " does not fit its -wal, because it lacks earlier commits; if you restored it, "
-            "end its programs and move that -wal away, otherwise let a replica take over");
+        "-wal seems to come from an old copy, and would then undo commits; end all programs and "
+        "move that -wal away, with any commits that it has got since; if it is right, remove " +
+        layout.clean_stop());
 }
 
 Status forget_misfit(const Layout& layout) {
