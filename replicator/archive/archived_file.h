@@ -32,8 +32,9 @@ struct ArchivedFile {
     ArchivePoint from;
     ArchivePoint last;
     UtcTime time;  // log: of its last record; base: when its last page was read
-    // Log: more than each sequence that its writer knew. Orders the branches of one epoch without a
-    // clock. Base: the id of its file of hashes; 0 if the primary made it.
+    // Log: more than each sequence that its writer knew, and at least its clock's milliseconds.
+    // Orders the branches of one epoch. Base: the id of its file of hashes; 0 if the primary made
+    // it.
     uint64_t sequence = 0;
     uint64_t bytes = 0;  // of the content, uncompressed
     uint64_t key = 0;    // LogCipher::id(); 0: not encrypted

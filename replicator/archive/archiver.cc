@@ -231,7 +231,10 @@ Status Archiver::archive_log() {
         const bool writes = after_->lsn < end;
         if (writes) {
             TANIST_TRY(pause(Nanos(0)));
-            auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
+            // Files that the archive lacks now may come back, as from a former disk. The time keeps
+            // them behind.
+            sequence_ = std::max(sequence_ + 1, unix_now_ms());
+            auto file = write_log_file(history_, *reader, *after_, end, sequence_);
             if (!file && log.is_lost(file.error(), after_->lsn.next(), end)) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
                 file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
@@ -328,9 +331,7 @@ Status Archiver::resume(LogReader& reader) {
         std::ranges::sort(files, precedes);
         const uint64_t highest = highest_sequence(catalog);
         if (through_ == 0) inherited_ = highest;
-        // Files that the archive lacks now may come back, as from a former disk. The time keeps
-        // them behind.
-        sequence_ = std::max({sequence_, highest, unix_now_ms()});
+        sequence_ = std::max(sequence_, highest);
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
             const Lsn last = file->last.lsn();
             const Result<ArchivePoint> ours = point_in_log(log, reader, last);
