@@ -16,7 +16,7 @@ namespace tanist {
 inline constexpr const char* kAcceptFile = ".group-accept";
 std::string command_to_accept(const std::string& path);  // `path` ends with a slash
 
-// invalid: `directory` or one above it is no longer mounted, and is not accepted.
+// invalid: `directory` or one above it lacks the disk that was mounted there, and is not accepted.
 Status check_mounts(const Layout& layout, const std::string& directory);
 // Requires: check_mounts() has passed.
 Status record_mounts(const Layout& layout, const std::string& directory);

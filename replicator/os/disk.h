@@ -17,10 +17,8 @@ bool is_out_of_inodes(const std::string& directory);
 bool is_mounted_read_only(const std::string& directory);
 // STATX_ATTR_MOUNT_ROOT of Linux 5.8, which older headers lack.
 inline constexpr uint64_t kStatxMountRoot = 0x2000;
-// What is mounted at a directory, which may be absent. `same_disk` is a bind mount within one file
-// system, and counts as `nothing` before Linux 5.8.
-enum class Mounted { nothing, same_disk, other_disk };
-Result<Mounted> mounted_at(const std::string& directory);
+// False if the directory is absent. Before Linux 5.8, also for a bind mount within one file system.
+Result<bool> is_mount_point(const std::string& directory);
 inline constexpr const char* kMountAgain = "look for disk errors in dmesg, and mount it read-write";
 // The end of a sentence about a failed write; "" if this process has no limit of file sizes. An
 // engine keeps the hard limit of the job that has started it.

@@ -87,14 +87,13 @@ bool is_out_of_inodes(const std::string& directory) {
            facts.f_favail < kInodesNeeded;
 }
 
-Result<Mounted> mounted_at(const std::string& directory) {
+Result<bool> is_mount_point(const std::string& directory) {
     const FileStat own = TANIST_TRY(stat_if_there(directory));
-    if (own.inode == 0) return Mounted::nothing;
-    if (own.device != TANIST_TRY(stat_path(directory + "/..")).device) return Mounted::other_disk;
+    if (own.inode == 0) return false;
+    if (own.device != TANIST_TRY(stat_path(directory + "/..")).device) return true;
     struct statx found {};
-    const bool is_root = ::statx(AT_FDCWD, directory.c_str(), 0, 0, &found) == 0 &&
-                         (found.stx_attributes & kStatxMountRoot) != 0;
-    return is_root ? Mounted::same_disk : Mounted::nothing;
+    return ::statx(AT_FDCWD, directory.c_str(), 0, 0, &found) == 0 &&
+           (found.stx_attributes & kStatxMountRoot) != 0;
 }
 
 bool is_mounted_read_only(const std::string& directory) {

@@ -14,7 +14,7 @@ def unmounted(lab, node='b'):
 
 
 def misses_disk(lab, node):
-    eventually(lambda: 'no longer mounted' in lab.problems(node))
+    eventually(lambda: 'lacks the disk' in lab.problems(node))
 
 
 @case
@@ -43,7 +43,7 @@ def no_rename_fills_a_mount_point(lab):
 
 @case
 def a_container_that_gets_the_bare_mount_point_misses_its_disk(lab):
-    unmounted(lab), lab.mount('b/t', '--bind', 'b/t'), lab.start('b'), misses_disk(lab, 'b')
+    unmounted(lab), lab.small_disk('bare'), lab.mount('b/t', '--bind', 'bare'), lab.start('b'), misses_disk(lab, 'b')
 
 
 @case
