@@ -49,7 +49,7 @@ def two_replicas_that_have_swapped_addresses_follow_after_one_move(lab):
 
 @case
 def a_move_takes_no_address_from_a_member_that_runs_there(lab):
-    keyed_cluster(lab)
+    keyed_cluster(lab), lab.stop('b')
     assert 'is there already' in str(lab.tanist('members', 'move', 'a', 'b', lab.endpoint('c')))
 
 

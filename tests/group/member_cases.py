@@ -288,7 +288,7 @@ def a_removed_node_takes_the_new_key_of_its_primary_for_no_thief(lab):
 
 @case
 def the_former_address_of_a_member_repeats_no_removal(lab):
-    keyed_cluster(lab), lab.stop('c'), lab.must('members', 'remove', 'a', 'c'), lab.must('members', 'move', 'a', 'b', lab.endpoint('d'))
+    keyed_cluster(lab), lab.stop('c'), lab.must('members', 'remove', 'a', 'c'), lab.stop('b'), lab.must('members', 'move', 'a', 'b', lab.endpoint('d'))
     assert 'no member is named' in str(lab.tanist('members', 'remove', 'a', lab.endpoint('b')))
 
 
