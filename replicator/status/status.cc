@@ -469,6 +469,8 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_problem(json, "stopped",
                     stopped_advice(layout, role, json.contains("superseded_by")) +
                         (last.empty() ? "" : "; the last one said: " + last));
+        if (role == Role::fenced && control->fence_lacks_mark != 0)
+            add_problem(json, "fenced", fence_advice(control, layout));
     }
     add_differences(json, control, layout, role, live);
     json["notice"] = live ? control.notice() : "";

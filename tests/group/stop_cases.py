@@ -102,3 +102,10 @@ def a_start_removes_the_unfinished_files_of_an_earlier_boot(lab):
     lab.kill('a'), (left := unfinished()[0]), lab.start('a'), lab.stop('a')
     os.utime(left, (1, 1)), lab.start('a')
     assert not os.path.exists(left)
+
+
+@case
+def the_status_names_a_fence_without_its_mark_after_the_daemon_has_ended(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), lab.serve('a', '--db', 'a/x.db'), (db := lab.connect('a/x.db')).execute('BEGIN IMMEDIATE')
+    beside(lab.tanist, 'fence', 'a/x.db'), eventually(lambda: 'fenced' in open('a/x.db-tanist/node').read()), lab.kill('a')
+    assert 'may still write' in lab.problems('a/x.db')
