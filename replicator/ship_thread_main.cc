@@ -82,6 +82,8 @@ void run_until_finished(const SqliteApi& api, const std::string& path, Hosted* m
         if (auto marked = mark_read_only(api, path, kMarkPatience); !marked) {
             note(NoteLevel::error, "processes without the extension are not fenced",
                  {{"database", path}, {"reason", marked.error().message}});
+        } else if (Result<Control> control = Control::open(Layout(path).control(), false, false)) {
+            (*control)->fence_lacks_mark.store(0);
         }
     }
     mine->needs_successor.store(false);

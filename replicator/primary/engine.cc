@@ -13,11 +13,10 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/this_process/program.h"
-#include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/ship_lock.h"
-#include "replicator/peer/local/without_daemon.h"
 #include "replicator/peer/local/write_hold.h"
+#include "replicator/peer/start_checks.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/engine_archive.h"
@@ -75,6 +74,7 @@ struct Engine::State {
     bool owes_rules = false;           // keep_rules() has failed
 
     Status open(const SqliteApi& api);
+    void show_start();
     Status enter(const SqliteApi& api);
     Status run(const SqliteApi& api);
     Status start_packer(const SqliteApi& api);
@@ -146,6 +146,22 @@ Status Engine::State::enter(const SqliteApi& api) {
     return ok_status();
 }
 
+// Writers go on as soon as an engine shows itself.
+void Engine::State::show_start() {
+    if (node.role == Role::fenced && static_cast<Role>(control->role.load()) == Role::primary)
+        control->role.store(static_cast<uint32_t>(Role::fenced));
+    control->wal_inode.store(0);
+    life.post(control->engine_life);
+    control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
+    control->engine_pid.store(static_cast<uint32_t>(process_id()));
+    control->engine_beat_ns.store(boot_now().ns);
+    control->ship_beat_ns.store(0);
+    control->ship_pid.store(control->engine_pid.load());
+    control->engine_writes.store(0);
+    control->writes_back.store(0);
+    control->hears_wake_pipe.store(0);
+}
+
 Status Engine::State::open(const SqliteApi& api) {
     // The packer closes descriptors of the files, which would drop the application's locks.
     if (options.host == nullptr && layout.is_group())
@@ -162,22 +178,15 @@ Status Engine::State::open(const SqliteApi& api) {
     if (options.host == nullptr)
         TANIST_TRY(refuse_second_instance(layout, options.settings, identity, control));
     node = std::move(made);
-    // Writers go on as soon as an engine shows itself. A host has asked the members already.
-    if (options.host == nullptr && !node.boot.empty()) {
-        auto news = TANIST_TRY(find_newer_epoch(layout, options.settings, node, &options.furthest));
+    if (options.host == nullptr) {
+        const auto news = TANIST_TRY(
+            check_start_of_thread(layout, options.settings, control, node, options.furthest));
         if (news) fence(*news);
+        options.holds_epoch &= !news;
     }
-    if (options.host == nullptr && !path_exists(layout.promise())) forget_lease(control);
-    control->wal_inode.store(0);
-    life.post(control->engine_life);
-    control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
-    control->engine_pid.store(static_cast<uint32_t>(process_id()));
-    control->engine_beat_ns.store(boot_now().ns);
-    control->ship_beat_ns.store(0);
-    control->ship_pid.store(control->engine_pid.load());
-    control->engine_writes.store(0);
-    control->writes_back.store(0);
-    control->hears_wake_pipe.store(0);
+    // A restored node may have to fence itself, and only its log tells.
+    const bool may_be_restored = node.moved || options.furthest.end > last_logged(control);
+    if (!may_be_restored) show_start();
     auto log_wanted = TANIST_TRY(log_options(layout, options.settings));
     log_wanted.sync_later = true;
     control->log_seal.store(log_wanted.seal ? LogSeal::sealed : LogSeal::plain);
@@ -190,6 +199,7 @@ Status Engine::State::open(const SqliteApi& api) {
              {{"bytes", std::to_string(log->recovery().torn_bytes)},
               {"reason", log->recovery().torn_reason}});
     TANIST_TRY(enter(api));
+    if (may_be_restored) show_start();
     control->epoch.store(node.epoch.value);
     // A primary that votes has had records, so an empty log was made in the place of a lost one.
     const Lsn end = log->end().position.lsn;
@@ -400,35 +410,25 @@ void Engine::State::hear_of(const Superseded& news) {
     if (!superseded.load()) fence(news);
 }
 
-// The extension obeys the control block at once, so that comes first. The node file, which outlives
-// this boot, follows. In a new boot the control block lets nobody write until the database was
-// compared with its log.
 void Engine::State::fence(const Superseded& news) {
-    if (static_cast<Role>(control->role.load()) == Role::primary) {
-        control->role.store(static_cast<uint32_t>(Role::fenced), std::memory_order_release);
-    }
-    node.role = Role::fenced;
-    if (!news.behind) node.superseded_by = news.epoch;
-    node.behind |= news.behind;
-    if (auto written = write_node_file(layout.node(), node); !written) {
-        note(NoteLevel::error, "node file", {{"reason", written.error().message}});
-    }
-    note(NoteLevel::error,
-         news.behind ? kPrimaryIsBehind
-                     : "superseded: writes are refused; start its tanistd, to make it a replica",
-         {{"database", layout.db},
-          {"epoch", std::to_string(node.epoch.value)},
-          {"newer", std::to_string(news.epoch.value)},
-          {"by", news.by}});
+    fence_thread(layout, control, node, news);
     superseded.store(true);
 }
 
 Result<std::unique_ptr<Engine>> Engine::start(const SqliteApi& api, EngineOptions options) {
     auto state = std::make_unique<State>(std::move(options));
     state->idle_since = boot_now();
-    TANIST_TRY(state->open(api));
+    // A thread has no Node to report its failure. It has the control block only with ship.lock.
+    const auto reported = [own = state.get()](const Status& done) {
+        if (!done && own->options.host == nullptr && own->control)
+            own->control.reset_problems(
+                done.error().code == Errc::corrupt ? Topic::damage : Topic::other,
+                done.error().message);
+        return done;
+    };
+    TANIST_TRY(reported(state->open(api)));
     std::unique_ptr<Engine> engine(new Engine(std::move(state)));
-    TANIST_TRY(engine->state_->run(api));
+    TANIST_TRY(reported(engine->state_->run(api)));
     return engine;
 }
 

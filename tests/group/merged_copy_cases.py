@@ -2,6 +2,7 @@
 from groups import *
 from limit_cases import single_pair
 from schema_cases import for_group_and_single
+from ship_thread_cases import application, without_daemon
 from voter_cases import elect
 
 
@@ -67,3 +68,12 @@ def the_doctor_names_a_log_that_was_set_aside(lab):
         open(segment, 'r+b').write(b'garbage')
     lab.start('b'), lab.streams('a')
     assert 'log-damaged' in str(lab.tanist('doctor', 'b'))
+
+
+@case
+def a_restored_primary_takes_no_write_before_its_fence(lab):
+    without_daemon(lab), shell('cp -a a old'), lab.serve('a', '--db', 'a/x.db'), insert(db := lab.waiting('a/x.db'), 2), db.close(), lab.stop('a')
+    shell('rm -r a && mv old a'), lab.must('init', '--keep', 'a/x.db')
+    with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'):
+        assert application(lab, """
+        print(failure(connect('file:a/x.db?ship=daemon'), 'INSERT INTO t VALUES(7)'))""") != ['None']

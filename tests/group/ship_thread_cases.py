@@ -175,3 +175,29 @@ def a_release_beside_an_engine_thread_ends_the_degrade_of_a_timeout(lab):
     assert 'degraded' not in application(lab, f"""
         (db := connect()).executescript("PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='100ms'; PRAGMA tanist_on_timeout=degrade")
         insert(db, 2), print(subprocess.getoutput('{lab.build}/tanist degrade {A} --release && {lab.build}/tanist status {A}'))""")
+
+
+TRIES_TO_WRITE = """
+        print(failure(connect(), 'INSERT INTO t VALUES(7)'))"""
+
+
+@case
+def an_engine_thread_keeps_a_fence_that_the_node_file_lacks(lab):
+    create(A, 1), set_up(lab), shutil.copy(A + '-tanist/node', 'node'), lab.must('fence', A), lab.stop('a'), shutil.copy('node', A + '-tanist/node')
+    assert application(lab, TRIES_TO_WRITE) != ['None'] and 'fenced' in open(A + '-tanist/node').read()
+
+
+@case
+def an_engine_thread_begins_no_database_at_the_close_of_a_moved_one(lab):
+    create(A, 1), set_up(lab)
+    application(lab, f"""
+        insert(db := connect(), 2), shows(B, 1, 2), os.kill({lab.nodes['a'].pid}, 9)
+        eventually(lambda: 'does not run' in subprocess.getoutput('{lab.build}/tanist status {A}'))
+        [os.rename(A + end, 'moved.db' + end) for end in ('', '-wal', '-shm')], db.close()""")
+    assert not os.path.exists(A) and values(B) == [1, 2]
+
+
+@case
+def the_status_says_why_an_engine_thread_did_not_start(lab):
+    without_daemon(lab), [(os.remove(path), os.mkdir(path)) for path in glob.glob(A + '-tanist/log/*')], application(lab, TRIES_TO_WRITE)
+    assert 'the last one said' in lab.problems(A)

@@ -8,8 +8,8 @@
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
-#include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/diverged_tail.h"
+#include "replicator/peer/start_checks.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/status/advice.h"
 
@@ -31,21 +31,6 @@ Error replica_has_no_fence(const Layout& layout) {
                    " is a replica, so it refuses writes without a fence; for its primary, see: "
                    "tanist status " +
                    layout.argument());
-}
-
-// An engine makes a missing database, and the replicas and the archive would follow it. Only a
-// program may begin anew. The error is no refusal, so that a service manager tries again.
-Status check_database_is_there(const Site& site) {
-    const Layout& layout = site.layout;
-    if (layout.is_group() || !is_empty(TANIST_TRY(stat_if_there(layout.db)))) return ok_status();
-    // A program that is present without a file still has the deleted one open.
-    if (path_exists(layout.db) && !site.control.nobody_present()) return ok_status();
-    const Result<std::vector<Member>> others = read_other_members(layout);
-    if (others && others->empty() && !site.settings.archive.location) return ok_status();
-    return Error{Errc::not_found,
-                 layout.db +
-                     " is missing or empty, and its copies would become empty, too; restore it, or "
-                     "let a replica take over, or to begin anew let the application make it"};
 }
 
 // Waits until a replica streams and has the log, if this node has any. The engine may have started
@@ -72,20 +57,6 @@ Status await_shipped(const Site& site, Engine& engine) {
             (best_state() >= PeerState::syncing ? kRoleChangePatience : kConnectPatience))
             return Error{Errc::unreachable, "none of them streams"};
     }
-}
-
-// Within one boot, the control block shows a fence that an older or unwritten node file lacks. A
-// voter shows that role also while it steps down, so there it proves no fence.
-Status keep_shown_fence(const Site& site, RunningRole& role) {
-    NodeFile node = role.file();
-    const bool is_shown = static_cast<Role>(site.control->role.load()) == Role::fenced &&
-                          site.control->epoch.load() == node.epoch.value;
-    if (!is_shown || node.role != Role::primary || site.host.epoch_guard().votes())
-        return ok_status();
-    note(NoteLevel::warning, "the node file lacks the last fence, so this node stays fenced",
-         {{"file", site.layout.node()}});
-    node.role = Role::fenced;
-    return role.write(node);
 }
 
 // A member that streams has accepted this node's key, epoch and history. Any other one that may
@@ -127,7 +98,10 @@ Status RoleChange::start() {
     site_.control->superseded_by.store(0);
     if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
-    TANIST_TRY(keep_shown_fence(site_, role_));
+    // A voter shows the fence also while it steps down.
+    if (NodeFile node = role_.file();
+        !site_.host.epoch_guard().votes() && take_shown_fence(site_.layout, site_.control, node))
+        TANIST_TRY(role_.write(node));
     if (const Superseded vote = own_vote(site_); vote.epoch > role_.file().epoch)
         return demote(vote);
     Furthest furthest;
@@ -137,7 +111,8 @@ Status RoleChange::start() {
         // If this node votes, a higher epoch takes effect only with its token.
         if (news && !site_.host.epoch_guard().votes()) return demote(*news);
         // If a member has records of a later epoch, this node will follow.
-        if (furthest.end.epoch <= role_.file().epoch) TANIST_TRY(check_database_is_there(site_));
+        if (furthest.end.epoch <= role_.file().epoch)
+            TANIST_TRY(check_database_is_there(site_.layout, site_.settings, site_.control));
     }
     if (role_.file().superseded_by.value != 0) {
         TANIST_TRY(become_replica(std::nullopt));
