@@ -40,16 +40,22 @@ void read_role_again(DatabaseFile& file) {
         file.node_role = node->role;
 }
 
+// The remedy moves the WAL away, so a commit would be lost with it.
+bool is_wal_refused(DatabaseFile& file) {
+    return shown_state(file) != EngineState::running && stat_path(file.layout.misfit()).ok();
+}
+
 // After a power cut the database may lack commits that were confirmed. The first engine of a boot
 // restores them, and until then writes must wait. Databases whose commits never waited need no such
 // wait.
 bool engine_has_compared(DatabaseFile& file) {
     // The first commit that waits must not create the file `waited` before the engine has looked.
-    if (!file.settings.commit.rule.waits() && !path_exists(file.layout.waited())) return true;
+    const bool has_waited = file.settings.commit.rule.waits() || path_exists(file.layout.waited());
+    if (!has_waited && !is_wal_refused(file)) return true;
     const std::string before = std::exchange(file.last_error, "");
     const Instant deadline = boot_now() + kEngineStartsWithin;  // without a busy timeout
     bool has_timeout = false;
-    while (shown_role(file) == Role::unknown) {
+    while (shown_role(file) == Role::unknown || is_wal_refused(file)) {
         read_role_again(file);
         if (!file.role_allows_write()) break;
         file.ensure_engine();
@@ -62,7 +68,7 @@ bool engine_has_compared(DatabaseFile& file) {
         const Nanos left = deadline - boot_now();
         if (has_timeout || left.count() <= 0) {
             file.last_error = "no engine has compared " + file.layout.db +
-                              " with its log since a boot or the loss of its -wal" +
+                              " with its log since a boot, or the loss or refusal of its -wal" +
                               (file.last_error.empty() ? "; see " + file.layout.engine_log()
                                                        : ": " + file.last_error);
             return false;
@@ -101,7 +107,7 @@ void let_engine_ask_members(DatabaseFile& file) {
 int StartChecks::await(DatabaseFile& file) {
     if (!file.control) return SQLITE_OK;
     const bool is_first = std::exchange(is_first_, false);
-    if (shown_role(file) != Role::unknown) {
+    if (shown_role(file) != Role::unknown && !is_wal_refused(file)) {
         if (!has_no_engine(file)) {
             if (shown_state(file) == EngineState::running) has_let_ask_ = false;
             return SQLITE_OK;

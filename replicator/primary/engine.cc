@@ -212,8 +212,8 @@ Status Engine::State::open(const SqliteApi& api) {
 
 Status Engine::State::check_files() {
     TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
-    Status found = refuse_removed_wal(layout, *log, control);
-    if (found) found = refuse_earlier_wal(layout, *log);
+    TANIST_TRY(unless_following(refuse_earlier_wal(layout, *log)));
+    const Status found = refuse_removed_wal(layout, *log, control);
     if (!found && found.error().code != Errc::corrupt) return found;
     const Status has_wal = unless_following(found);
     // Writes and last closes would destroy the proof, so they wait as after a boot.

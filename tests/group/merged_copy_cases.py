@@ -1,4 +1,7 @@
 """An old copy is merged into a node's folder, so files come back that were gone."""
+import shutil
+
+from crash_cases import TWO_WALS, crash_after
 from groups import *
 from limit_cases import single_pair
 from schema_cases import for_group_and_single
@@ -36,6 +39,33 @@ def the_start_of_the_last_wal_that_comes_back_undoes_no_commit(lab):
 def an_old_wal_that_a_program_has_lengthened_undoes_no_commit(lab):
     writes = "import os, sqlite3; (db := sqlite3.connect('a/x.db')).executescript('INSERT INTO t VALUES(8);' * 5); os._exit(0)"
     refuses_old_wal(lab, 'cp old/x.db-wal a', False, lambda: subprocess.run([sys.executable, '-c', writes]))
+
+
+def refuse_old_wal_of_an_asynchronous_database(lab):
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), insert(db := lab.connect('a/x.db'), 2), shell('cp a/x.db-wal old')
+    insert(db, 3), db.close(), lab.stop('a'), shell('cp old a/x.db-wal'), lab.refusal('--db', 'a/x.db')
+
+
+@case
+def a_refused_wal_takes_no_asynchronous_commit_and_no_last_close(lab):
+    refuse_old_wal_of_an_asynchronous_database(lab), (db := lab.connect('a/x.db')).execute('PRAGMA busy_timeout=0')
+    assert failure(db, 'INSERT INTO t VALUES(9)')
+    db.close(), os.remove('a/x.db-wal')
+    assert values('a/x.db')[-2:] == [2, 3]
+
+
+@case
+def a_refusal_lasts_if_a_stock_reader_has_written_the_old_wal_back(lab):
+    refuse_old_wal_of_an_asynchronous_database(lab), values('a/x.db')
+    assert 'may be damaged' in lab.refusal('--db', 'a/x.db')
+
+
+@case
+def a_power_cut_may_bring_the_last_wal_back_whose_commit_was_logged_without_a_checksum(lab):
+    lab.own_machine('a'), os.chmod('a', 0o700), single_pair(lab), lab.serve('a', '--db', 'a/x.db')
+    lab.program('a/x.db', """PRAGMA tanist_ack='durable:1'; PRAGMA cache_size=5; BEGIN; INSERT INTO ballast VALUES(randomblob(300000));
+        UPDATE ballast SET b = randomblob(300000); UPDATE ballast SET b = randomblob(300000); COMMIT""")
+    lab.processes[-1].kill(), lab.processes[-1].wait(), lab.stop('a'), lab.cut_power('a'), lab.serve('a', '--db', 'a/x.db')
 
 
 @case
@@ -77,3 +107,10 @@ def a_restored_primary_takes_no_write_before_its_fence(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'):
         assert application(lab, """
         print(failure(connect('file:a/x.db?ship=daemon'), 'INSERT INTO t VALUES(7)'))""") != ['None']
+
+
+@case
+def a_file_that_does_not_fit_its_wal_takes_no_commit_until_that_wal_is_moved(lab):
+    crash_after(lab, TWO_WALS), shutil.copy('backup', 'a/x.db'), lab.refusal('--db', 'a/x.db'), (db := lab.connect('a/x.db')).execute('PRAGMA busy_timeout=0')
+    assert failure(db, 'INSERT INTO t VALUES(9)')
+    db.close(), os.rename('a/x.db-wal', 'away'), lab.serve('a', '--db', 'a/x.db'), insert(lab.connect('a/x.db'), 8), become_equal('a', 'b')

@@ -98,8 +98,10 @@ Result<bool> has_earlier_wal(const Layout& layout, Log& log) {
         const WalPoint& at = record->wal;
         if (WalSalt{at.salt1, at.salt2} == header.salt) {
             if (!is_last || at.frame == 0) return !is_last;
-            return TANIST_TRY(checksum_at(wal, header, at.frame)) !=
-                   WalChecksum{at.checksum_a, at.checksum_b};
+            // A commit that was held back may have been logged before it had a checksum.
+            const WalChecksum logged{at.checksum_a, at.checksum_b};
+            const auto stored = TANIST_TRY(checksum_at(wal, header, at.frame));
+            return !stored || (logged != WalChecksum{} && logged != *stored);
         }
         is_last = false;
     }
@@ -128,6 +130,14 @@ Status refuse_joined_file(const Layout& layout, const FileStat& file) {
         " was written after it did not fit its -wal, so it may be damaged; let a replica take "
         "over, or if you moved the -wal away first or restored again, remove " +
         layout.misfit());
+}
+
+void note_misfit(const Layout& layout, const FileStat& file) {
+    const Status kept = replace_file(layout.misfit(), encode_misfit(file));
+    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
+    if (kept && changed) return;
+    note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
+         {{"reason", (kept ? changed.error() : kept.error()).message}});
 }
 
 // For a pack without a WAL.
@@ -225,12 +235,7 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     if (noted && !has_lost_note && std::ranges::any_of(*noted, std::identity())) return ok_status();
     if (!TANIST_TRY(is_proved([&] { return lacks_logged_page(layout.db, log); })))
         return ok_status();
-    const Status kept = replace_file(layout.misfit(), encode_misfit(*file));
-    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
-    if (!kept || !changed) {
-        note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
-             {{"reason", (kept ? changed.error() : kept.error()).message}});
-    }
+    note_misfit(layout, *file);
     return corrupt(layout.db +
                    " does not fit its -wal, because it lacks earlier commits; if you restored it, "
                    "end its programs and move that -wal away, otherwise let a replica take over");
@@ -239,6 +244,7 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
 Status refuse_earlier_wal(const Layout& layout, Log& log) {
     if (layout.is_group() || !TANIST_TRY(is_proved([&] { return has_earlier_wal(layout, log); })))
         return ok_status();
+    note_misfit(layout, TANIST_TRY(stat_path(layout.db)));
     return corrupt(
         layout.db +
         "-wal seems to come from an old copy, and would then undo commits; end all programs and "
