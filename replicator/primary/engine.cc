@@ -146,7 +146,7 @@ Status Engine::State::enter(const SqliteApi& api) {
     return ok_status();
 }
 
-// Writers go on as soon as an engine shows itself.
+// Writers go on as soon as an engine shows itself. So enter() comes first: it may fence this node.
 void Engine::State::show_start() {
     if (node.role == Role::fenced && static_cast<Role>(control->role.load()) == Role::primary)
         control->role.store(static_cast<uint32_t>(Role::fenced));
@@ -184,9 +184,6 @@ Status Engine::State::open(const SqliteApi& api) {
         if (news) fence(*news);
         options.holds_epoch &= !news;
     }
-    // A restored node may have to fence itself, and only its log tells.
-    const bool may_be_restored = node.moved || options.furthest.end > last_logged(control);
-    if (!may_be_restored) show_start();
     auto log_wanted = TANIST_TRY(log_options(layout, options.settings));
     log_wanted.sync_later = true;
     control->log_seal.store(log_wanted.seal ? LogSeal::sealed : LogSeal::plain);
@@ -199,7 +196,7 @@ Status Engine::State::open(const SqliteApi& api) {
              {{"bytes", std::to_string(log->recovery().torn_bytes)},
               {"reason", log->recovery().torn_reason}});
     TANIST_TRY(enter(api));
-    if (may_be_restored) show_start();
+    show_start();
     control->epoch.store(node.epoch.value);
     // A primary that votes has had records, so an empty log was made in the place of a lost one.
     const Lsn end = log->end().position.lsn;

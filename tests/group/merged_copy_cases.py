@@ -103,7 +103,7 @@ def the_doctor_names_a_log_that_was_set_aside(lab):
 @case
 def a_restored_primary_takes_no_write_before_its_fence(lab):
     without_daemon(lab), shell('cp -a a old'), lab.serve('a', '--db', 'a/x.db'), insert(db := lab.waiting('a/x.db'), 2), db.close(), lab.stop('a')
-    shell('rm -r a && mv old a'), lab.must('init', '--keep', 'a/x.db')
+    shell('rm old/x.db-tanist/control && cp -a old/. a')
     with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'):
         assert application(lab, """
         print(failure(connect('file:a/x.db?ship=daemon'), 'INSERT INTO t VALUES(7)'))""") != ['None']
