@@ -73,17 +73,22 @@ void report_failed_start(const std::string& reason) {
     note(NoteLevel::error, "the engine did not start in the application", {{"reason", reason}});
 }
 
+Status complete_fence(const SqliteApi& api, const std::string& path, Nanos patience) {
+    TANIST_TRY(mark_read_only(api, path, patience));
+    if (Result<Control> control = Control::open(Layout(path).control(), false, false))
+        (*control)->fence_lacks_mark.store(0);
+    return ok_status();
+}
+
 Status start(const SqliteApi& api, const std::string& path);
 
 void run_until_finished(const SqliteApi& api, const std::string& path, Hosted* mine) {
     mine->engine->wait_finished(mine->never.fd());
     if (mine->engine->superseded()) {
         // Do this while the engine runs, so that it captures the change like any commit.
-        if (auto marked = mark_read_only(api, path, kMarkPatience); !marked) {
+        if (auto marked = complete_fence(api, path, kMarkPatience); !marked) {
             note(NoteLevel::error, "processes without the extension are not fenced",
                  {{"database", path}, {"reason", marked.error().message}});
-        } else if (Result<Control> control = Control::open(Layout(path).control(), false, false)) {
-            (*control)->fence_lacks_mark.store(0);
         }
     }
     mine->needs_successor.store(false);
@@ -131,7 +136,7 @@ Status start(const SqliteApi& api, const std::string& path) {
     if (Result<Control> control = Control::open(layout.control(), false, false))
         control->set_failover(wants_voters ? kNoVoters : "");
     // A short program may end before the thread below has tried.
-    if (engine->superseded()) static_cast<void>(mark_read_only(api, path, Nanos(0)));
+    if (engine->superseded()) static_cast<void>(complete_fence(api, path, Nanos(0)));
     auto item = std::make_unique<Hosted>();
     item->engine = std::move(engine);
     Hosted* mine = item.get();

@@ -201,3 +201,9 @@ def an_engine_thread_begins_no_database_at_the_close_of_a_moved_one(lab):
 def the_status_says_why_an_engine_thread_did_not_start(lab):
     without_daemon(lab), [(os.remove(path), os.mkdir(path)) for path in glob.glob(A + '-tanist/log/*')], application(lab, TRIES_TO_WRITE)
     assert 'the last one said' in lab.problems(A)
+
+
+@case
+def a_short_program_on_a_superseded_node_leaves_a_complete_fence(lab):
+    without_daemon(lab), lab.fail_over(new=B), application(lab, TRIES_TO_WRITE + '; os._exit(0)')
+    assert is_read_only(A) and 'may still write' not in lab.problems(A)
