@@ -4,6 +4,7 @@
 // the history, or if too few answer. The plan only informs the operator: the votes make the change
 // safe.
 #include "failover/core/values/epoch_parts.h"
+#include "replicator/config/primary_synced.h"
 #include "replicator/members/removal.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
@@ -265,6 +266,11 @@ std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked,
 std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, Position end,
                                            Json& plan) {
     uint64_t heard = site_.control->primary_lsn.load();
+    // A replica notes this position in a file, so it outlasts a boot.
+    const auto hear_of = [&](Position synced) {
+        if (synced.epoch >= role_.file().epoch) heard = std::max(heard, synced.lsn.value);
+    };
+    if (const Result<Position> own = read_primary_synced(site_.layout)) hear_of(*own);
     plan = {{"node", site_.layout.named()},
             {"end", to_string(end)},
             {"applied", site_.control->applied_lsn.load()},
@@ -281,6 +287,7 @@ std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, P
         needed = std::max(needed.load(), answers[i].needed);
         if (!answers[i].whole && answers[i].epoch >= role_.file().epoch)
             heard = std::max(heard, answers[i].primary_end.value);
+        hear_of(answers[i].primary_synced);
     }
     plan["primary_end_last_heard"] = heard;
     plan["lost_commits_at_least"] = heard - std::min(heard, end.lsn.value);
