@@ -552,7 +552,7 @@ Result<Member> Elections::successor(const std::string& name, const IsReady& is_r
     }
     Result<Member> later = refused("no replica that may lead follows just now");
     std::optional<Member> unfit;
-    const Json verified = TANIST_TRY(verified_json(site_.layout, site_.control));
+    const Json verified = TANIST_TRY(verified_json(site_.layout, &site_.control));
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
         if (said.held && !later)

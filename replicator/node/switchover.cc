@@ -125,7 +125,7 @@ Status check_appliers(const Site& site, const Member& target, const PolledStatus
 // A successor knows nothing of this node's findings, and its archive would let good bases expire.
 Status check_differences(const Layout& layout, const Control& control, const Member& target,
                          bool may_choose) {
-    const Json verified = TANIST_TRY(verified_json(layout, control));
+    const Json verified = TANIST_TRY(verified_json(layout, &control));
     if (is_untold(verified, target.endpoint)) {
         return refused(
             target.name +

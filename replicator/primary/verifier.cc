@@ -394,7 +394,7 @@ void Verifier::keep_doubt_across_sync(Lsn received, bool is_asked) const {
 
 // For the status. A replica that was not compared keeps the difference that was found before.
 void Verifier::keep_result(const Outcome& outcome) {
-    const Result<Json> kept = verified_json(layout_, control_);
+    const Result<Json> kept = verified_json(layout_, &control_);
     // If the former result is unreadable, only a difference or a full comparison replaces it.
     const auto differs = [](const Copy& copy) { return !copy.differing.empty(); };
     const auto is_left_out = [](const Copy& copy) { return !copy.why_not.empty(); };

@@ -63,7 +63,7 @@ Nanos Verifier::step_of_pass() {
 
 Status Verifier::compare_part(std::vector<Copy> copies, uint32_t first) {
     const Outcome part = TANIST_TRY(compare_pages(std::move(copies), first, Extent::part));
-    const Json before = TANIST_TRY(verified_json(layout_, control_));
+    const Json before = TANIST_TRY(verified_json(layout_, &control_));
     std::vector<Copy> suspects;
     std::ranges::copy_if(part.copies, std::back_inserter(suspects), [&](const Copy& copy) {
         return !copy.differing.empty() ||

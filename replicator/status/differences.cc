@@ -110,8 +110,8 @@ std::optional<ComparisonResult> unkept_result(const Layout& layout, const Contro
     return file && file->modified_ns != result->file_ns ? std::nullopt : result;
 }
 
-Result<Json> verified_json(const Layout& layout, const Control& control) {
-    const std::optional<ComparisonResult> unkept = unkept_result(layout, control);
+Result<Json> verified_json(const Layout& layout, const Control* control) {
+    const auto unkept = control != nullptr ? unkept_result(layout, *control) : std::nullopt;
     Json json =
         unkept ? json_of_result(*unkept, {}) : TANIST_TRY(read_verifier_file(layout.verified()));
     if (!json.is_object() || !json["unix_ns"].is_number_integer()) return Json();
@@ -140,7 +140,7 @@ bool is_untold(const Json& verified, const std::string& endpoint) {
 // A removed member's entry counts neither for this node nor against it.
 bool may_be_damaged_side(const Layout& layout, const Control& control) {
     if (path_exists(layout.differs())) return true;
-    const Result<Json> verified = verified_json(layout, control);
+    const Result<Json> verified = verified_json(layout, &control);
     bool has_equal = false, has_unequal = false;
     for (const Json& found : verified ? at(*verified, "replicas") : Json()) {
         if (!control.peer_at(text(found, "endpoint"))) continue;
@@ -153,7 +153,7 @@ bool may_be_damaged_side(const Layout& layout, const Control& control) {
 }
 
 std::string why_unequal(const Json& status) {
-    for (const Json& replica : at(status, "replicas")) {
+    for (const Json& replica : at(status, status.contains("replicas") ? "replicas" : "members")) {
         const std::string endpoint = text(replica, "endpoint");
         const uint64_t pages = differing_pages_of(at(status, "verified"), endpoint);
         if (pages == 0) continue;

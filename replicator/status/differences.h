@@ -18,8 +18,8 @@ Json verifying_json(const Layout& layout);
 // Its entries for the replicas in a primary's status.
 Json unfinished_replicas(const Layout& layout, const Json& status);
 // The result of the last comparison of the replicas' databases. Null: there was none.
-// An error means that a replica may differ.
-Result<Json> verified_json(const Layout& layout, const Control& control);
+// An error means that a replica may differ. `control` is null if no engine has run in this boot.
+Result<Json> verified_json(const Layout& layout, const Control* control);
 // Makes `result` that last one, also if this call fails. The control block has the result until
 // Layout::verified() has it. Only the primary's verifier may call this.
 Status keep_verified(const Layout& layout, Control& control, ComparisonResult result);

@@ -405,21 +405,30 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
                    "paused: the next stop does not hand over; `tanist resume` ends the pause");
 }
 
-void add_differences(Json& json, const Control& control, const Layout& layout, Role role,
+void add_differences(Json& json, const Control* control, const Layout& layout, Role role,
                      bool live) {
     // This node's own difference goes first, because a resync would spread its damage.
     add_problem(json, "differs", why_node_differs(layout, role));
     if (role == Role::replica || role == Role::witness) return;
     const Result<Json> verified = verified_json(layout, control);
     json["verified"] = verified ? *verified : Json();
-    if (role != Role::primary) return live ? count_verified(json) : void();
+    if (json.contains("superseded_by")) return live ? count_verified(json) : void();
     add_problem(json, "differs",
                 verified
                     ? why_unequal(json)
                     : "a replica may differ, because the last comparison is not known: " +
                           verified.error().message + "; run: tanist verify " + layout.argument());
     if (live) count_verified(json);
-    json["verifying"] = unfinished_replicas(layout, json);
+    if (role == Role::primary) json["verifying"] = unfinished_replicas(layout, json);
+}
+
+void add_stopped(Json& json, const Control& control, const Layout& layout, Role role) {
+    const std::string last = control.problem();
+    add_problem(json, "stopped",
+                stopped_advice(layout, role, json.contains("superseded_by")) +
+                    (last.empty() ? "" : "; the last one said: " + last));
+    if (role == Role::fenced && control->fence_lacks_mark != 0)
+        add_problem(json, "fenced", fence_advice(control, layout));
 }
 
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {
@@ -460,20 +469,16 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         if (!synced) add_problem(json, "directory", synced.error().message);
     }
     json["engine"]["answers"] = live && silence.empty();
-    if (const std::string last = control.problem(); live) {
+    if (live) {
         add_problem(json, "silent", silence);
-        add_problem(json, "engine", last);
+        add_problem(json, "engine", control.problem());
         add_problem(json, "path", control.problem(Topic::path));
         if (silence.empty()) add_problem(json, "stalled", why_stalled(control, role));
     } else {
-        add_problem(json, "stopped",
-                    stopped_advice(layout, role, json.contains("superseded_by")) +
-                        (last.empty() ? "" : "; the last one said: " + last));
-        if (role == Role::fenced && control->fence_lacks_mark != 0)
-            add_problem(json, "fenced", fence_advice(control, layout));
+        add_stopped(json, control, layout, role);
     }
-    add_differences(json, control, layout, role, live);
-    json["notice"] = live ? control.notice() : "";
+    add_differences(json, &control, layout, role, live);
+    json["notice"] = live ? control.notice() : control.notice(Topic::loss);
     if (!live && role == Role::primary) add_notice(json, describe_unarchived(control));
     if (live && !control.notice(Topic::hook).empty()) json["hook_failed"] = true;
     if (live && layout.is_group()) add_group(json, control->group, layout);
@@ -559,6 +564,7 @@ Json status_document(const Layout& layout) {
     }
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
+    if (!control) add_differences(json, nullptr, layout, node->role, false);
     add_diverged(json, layout, node->role);
     add_notice(json, describe_interrupted_move(layout));
     // A copy that was cut short leaves such a file.

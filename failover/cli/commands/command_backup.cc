@@ -77,7 +77,11 @@ std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
                "checked yet; see: tanist status " +
                node.argument();
     }
-    if (!path_exists(node.waited()) || !path_exists(node.db + "-wal")) return "";
+    if (path_exists(node.changed()))
+        return "the copy may be damaged, because the file was written past SQLite; start tanistd "
+               "first";
+    const bool is_complete = path_exists(node.clean_stop()) && !path_exists(node.db + "-wal");
+    if (!path_exists(node.waited()) || is_complete) return "";
     return "the copy may lack confirmed commits, because no engine has run since the boot; start "
            "tanistd first";
 }

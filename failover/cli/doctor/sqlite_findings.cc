@@ -73,8 +73,16 @@ void find_settings_of_database(sqlite3* db, Findings& findings) {
 // Replicas and a fenced primary have the read-only mark on purpose.
 void find_mark(const Layout& layout, Findings& findings) {
     const Result<NodeFile> node = read_node_file(layout.node());
-    if (node && node->role != Role::primary) return;
+    // A running engine reports an incomplete fence itself.
+    const bool is_fenced = node && node->role == Role::fenced && !engine_lives(layout.ship_lock());
+    if (node && node->role != Role::primary && !is_fenced) return;
     const Result<bool> marked = is_marked_read_only(linked_sqlite(), layout.db);
+    if (is_fenced && marked && !*marked) {
+        findings.fails("read-only mark",
+                       "this node is fenced, but programs without the extension may still write",
+                       "start its tanistd");
+    }
+    if (is_fenced) return;
     if (!marked || !*marked) return;
     if (node && (node->mark_pending || needs_service(layout, node->role))) {
         return findings.fails(
