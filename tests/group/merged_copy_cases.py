@@ -61,6 +61,15 @@ def a_refusal_lasts_if_a_stock_reader_has_written_the_old_wal_back(lab):
 
 
 @case
+def a_new_database_with_the_inode_of_a_refused_one_is_not_refused(lab):
+    refuse_old_wal_of_an_asynchronous_database(lab), (inode := os.stat('a/x.db').st_ino), shell('rm a/x.db a/x.db-wal; cd a; touch $(seq 200)')
+    same = [path for path in glob.glob('a/[0-9]*') if os.stat(path).st_ino == inode]
+    if not same:
+        raise Skipped('it needs a file system that reuses inodes')
+    os.rename(*same, 'a/x.db'), create('a/x.db', 7), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 7)
+
+
+@case
 def a_power_cut_may_bring_the_last_wal_back_whose_commit_was_logged_without_a_checksum(lab):
     lab.own_machine('a'), os.chmod('a', 0o700), single_pair(lab), lab.serve('a', '--db', 'a/x.db')
     lab.program('a/x.db', """PRAGMA tanist_ack='durable:1'; PRAGMA cache_size=5; BEGIN; INSERT INTO ballast VALUES(randomblob(300000));

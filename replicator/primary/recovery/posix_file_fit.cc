@@ -113,18 +113,25 @@ Result<bool> has_earlier_wal(const Layout& layout, Log& log) {
 constexpr uint64_t kChangeNoteBytes = 16;  // of Layout::changed()
 
 // The last close of any program joins file and WAL, and removes the proof. So the refused file is
-// noted by inode and time. Moving the WAL away changes neither.
-Bytes encode_misfit(const FileStat& file) {
+// noted by inode, time and birth. Moving the WAL away changes none of them.
+Bytes encode_misfit(const Layout& layout, const FileStat& file) {
     Bytes bytes;
-    ByteWriter(bytes).fields(file.inode, file.modified_ns);
+    ByteWriter out(bytes);
+    out.fields(file.inode, file.modified_ns);
+    out.text(birth_of(layout.db));
     return bytes;
 }
 
 Status refuse_joined_file(const Layout& layout, const FileStat& file) {
     if (!TANIST_TRY(is_there(layout.misfit()))) return ok_status();
     const Bytes noted = TANIST_TRY(read_if_there(layout.misfit(), 4096));
-    const uint64_t inode = ByteReader(noted).u64();  // 0: the note is damaged
-    if ((inode != 0 && inode != file.inode) || noted == encode_misfit(file)) return ok_status();
+    ByteReader in(noted);
+    const uint64_t inode = in.u64();  // 0: the note is damaged
+    const int64_t modified_ns = in.i64();
+    // A new file may get the inode of a deleted one. Earlier versions have noted no birth.
+    const std::string born = in.left() > 0 ? in.text(noted.size()) : "", now = birth_of(layout.db);
+    const bool is_other = inode != file.inode || (!born.empty() && !now.empty() && born != now);
+    if (inode != 0 && (is_other || modified_ns == file.modified_ns)) return ok_status();
     return corrupt(
         layout.db +
         " was written after it did not fit its -wal, so it may be damaged; let a replica take "
@@ -133,7 +140,7 @@ Status refuse_joined_file(const Layout& layout, const FileStat& file) {
 }
 
 void note_misfit(const Layout& layout, const FileStat& file) {
-    const Status kept = replace_file(layout.misfit(), encode_misfit(file));
+    const Status kept = replace_file(layout.misfit(), encode_misfit(layout, file));
     const Result<File> changed = File::open(layout.changed(), File::Mode::create);
     if (kept && changed) return;
     note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
