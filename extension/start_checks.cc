@@ -82,21 +82,25 @@ bool engine_has_compared(DatabaseFile& file) {
 
 // A service shows itself only when it has asked the members. This process may be unable to start an
 // engine, as beside a daemon in another container.
-bool expects_engine(DatabaseFile& file) {
+// If an engine `has_begun` and is gone, the next one would fail, too.
+bool expects_engine(DatabaseFile& file, bool& has_begun) {
     const ActingAsOwner owner(file.layout.db);
-    return engine_lives(file.layout.ship_lock()) || file.ensure_engine();
+    if (!engine_lives(file.layout.ship_lock())) return !has_begun && file.ensure_engine();
+    has_begun = true;
+    return true;
 }
 
 // The engine asks whether another node was promoted, and whether this node is a copy. A commit that
 // waits for no replica must not depend on an engine, so this wait is short and never fails.
 void let_engine_ask_members(DatabaseFile& file) {
     if (!path_exists(file.layout.members())) return;
+    bool has_begun = false;
     for (const Instant give_up = boot_now() + kEngineStartsWithin; boot_now() < give_up;) {
         const Role role = shown_role(file);
         if (role != Role::unknown && (role != Role::primary || !has_no_engine(file))) return;
         // An older block may still show the problem of an earlier engine, or of the original.
         const bool has_failed = role == Role::unknown && !file.control.problem().empty();
-        if (has_failed || !expects_engine(file)) break;
+        if (has_failed || !expects_engine(file, has_begun)) break;
         sleep_until_poll(file.control, 1ms, kComparePoll, pause_for);
     }
     read_role_again(file);
