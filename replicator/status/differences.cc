@@ -153,7 +153,8 @@ bool may_be_damaged_side(const Layout& layout, const Control& control) {
 }
 
 std::string why_unequal(const Json& status) {
-    for (const Json& replica : at(status, status.contains("replicas") ? "replicas" : "members")) {
+    for (const Json& replica :
+         at(status, at(status, "replicas").empty() ? "members" : "replicas")) {
         const std::string endpoint = text(replica, "endpoint");
         const uint64_t pages = differing_pages_of(at(status, "verified"), endpoint);
         if (pages == 0) continue;

@@ -428,7 +428,9 @@ void add_stopped(Json& json, const Control& control, const Layout& layout, Role 
                 stopped_advice(layout, role, json.contains("superseded_by")) +
                     (last.empty() ? "" : "; the last one said: " + last));
     if (role == Role::fenced && control->fence_lacks_mark != 0)
-        add_problem(json, "fenced", fence_advice(control, layout));
+        add_problem(json, "fenced",
+                    "the fence is incomplete: programs without the extension may still write until "
+                    "a tanistd has run");
 }
 
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {
@@ -565,6 +567,8 @@ Json status_document(const Layout& layout) {
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
     if (!control) add_differences(json, nullptr, layout, node->role, false);
+    // A control block knows no replica until an engine has shipped.
+    if (leads && !json.contains("superseded_by")) add_problem(json, "differs", why_unequal(json));
     add_diverged(json, layout, node->role);
     add_notice(json, describe_interrupted_move(layout));
     // A copy that was cut short leaves such a file.

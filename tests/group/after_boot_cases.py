@@ -53,6 +53,8 @@ def a_difference_is_reported_behind_a_fence_and_without_a_control_block(lab):
     assert 'differs' in lab.problems(A)
     lab.kill('a'), os.remove(A + '-tanist/control')
     assert 'differs' in lab.problems(A)
+    lab.connect(A).execute('SELECT * FROM t').fetchall()  # makes an empty block
+    assert 'differs' in lab.problems(A)
 
 
 @case
