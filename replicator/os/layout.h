@@ -67,6 +67,7 @@
 //   saved-tags    the states last saved as diverged         group/ledger.h
 //   differing     files that a replica found to differ      group/unpacker/
 //   comparing     the files that are still to compare       group/comparison/
+//   mounts        the subdirectories that are mount points  group/mounts.h
 //   behind        primary: files that still follow the pack group/unpacker/
 //   directories   primary: the identity of each directory   group/packer/
 //   unsaved       primary: lost states that await a copy    group/packer/

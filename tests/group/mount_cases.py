@@ -61,6 +61,13 @@ def a_replica_does_without_its_disk_on_request(lab):
 
 
 @case
+def a_primary_misses_no_disk_that_it_has_never_accepted(lab):
+    os.makedirs('a/t'), create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), lab.small_disk('a/t')
+    eventually(lambda: 'may not be mounted' in lab.problems('a')), subprocess.run(['umount', '--lazy', 'a/t'], check=True)
+    eventually(lambda: not lab.problems('a'))
+
+
+@case
 def a_directory_that_was_mounted_on_itself_is_not_missed(lab):
     os.makedirs('b/t', 0o700), os.chmod('b', 0o700), lab.mount('b/t', '--bind', 'b/t'), os.makedirs('a/t'), create('a/t/x.db', 1)
     lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), shows('b/t/x.db', 1), lab.stop('b'), subprocess.run(['umount', 'b/t'], check=True)

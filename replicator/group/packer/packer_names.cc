@@ -86,7 +86,9 @@ Status Packer::scan() {
     for (const std::string& directory : watch_.patterns().directories()) {
         Status listed = watch_.list(directory, "", names);
         const Status marked = watch_.patterns().mark(layout_, directory);
-        if (const Status accepted = accept_directory(directory, packed); listed) listed = accepted;
+        Status accepted = accept_directory(directory, packed);
+        if (accepted) accepted = record_mounts(layout_, directory);
+        if (listed) listed = accepted;
         if (listed) listed = marked;
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + kScanInTrouble;
@@ -159,7 +161,6 @@ Status Packer::accept_directory(const std::string& directory,
                                 const std::vector<std::string>& packed) {
     TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     TANIST_TRY(check_mounts(layout_, directory));
-    TANIST_TRY(record_mounts(layout_, directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
     const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };
