@@ -132,12 +132,17 @@ TEST_CASE("disk full: without room for the log the application is unharmed and t
     }
     // Four times --wal-bytes-max, and what stock SQLite adds between two of its checkpoints.
     CHECK(wal_most < 16u << 20);
-    CHECK(eventually(
-        [&] { return pair.status_of(pair.primary()).find("No space left") != std::string::npos; }));
+    // After a gap and its sync nothing waits for room, until further commits come.
+    int rows = 6200;
+    CHECK(eventually([&] {
+        if (pair.status_of(pair.primary()).find("No space left") != std::string::npos) return true;
+        rows += insert(app, 50) == 0 ? 50 : 0;
+        return false;
+    }));
 
     disk.empty();
     CHECK(insert(app, 100) == 0);
-    CHECK(pair.replica_answers("SELECT count(*) FROM t", 6200));
+    CHECK(pair.replica_answers("SELECT count(*) FROM t", rows));
     CHECK(pair.equal());
     CHECK(eventually(
         [&] { return pair.status_of(pair.primary()).find("No space left") == std::string::npos; }));
