@@ -99,7 +99,7 @@ TEST_CASE("recover: while a primary serves there is nothing to accept") {
     const Outcome sound = group.run("recover b.db --accept-suspect --yes --json");
     CHECK(sound.code == 0);
     CHECK(nlohmann::json::parse(sound.text)["already"] == true);
-    const Outcome planned = group.run("recover b.db --dry-run");
+    const Outcome planned = group.run("recover b.db --dry-run --json");
     CHECK(planned.code == 0);
     CHECK(planned.says("is the primary: it gives this node what it lacks"));
     CHECK(group.failover(group.b)["promised"] == group.failover(group.a)["epoch"]);
