@@ -50,7 +50,8 @@ if(TARGET manual)
            two_threads_load two_threads_that_start fence_names_who_must_reopen
            engine_thread_that_finds engine_thread_sets
            a_comparison_ends_as daily_pass_finds daily_pass_waits creates_no_other
-           hanging_read_of_a_wal)
+           hanging_read_of_a_wal earlier_wal_that_comes_back copied_into_a_new_archive
+           close_of_a_moved_one)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})
