@@ -465,7 +465,7 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
 void find_log(const Layout& layout, const Json& status, LastChange& last, Findings& findings) {
     if (path_exists(layout.damaged_log())) {
         findings.warns(
-            "log", "a damaged log was set aside, and may have commits that no node has",
+            "log", "a damaged log was set aside, and may have commits that no other node has",
             "if this node has followed its primary since, and no failover came between, remove " +
                 layout.damaged_log() + "*");
     }
