@@ -1,5 +1,6 @@
-// What a primary checks before its engine serves. A tanistd does that in RoleChange. An engine on
-// an application's threads (ship = "thread") has no tanistd, so its counterparts are here, too.
+// A primary runs these checks before its engine serves. A tanistd runs them in RoleChange. An
+// engine on an application's threads (ship = "thread") has no tanistd, so its counterparts are
+// here, too.
 //
 // Requires: the caller holds ship.lock, except for check_needs_no_daemon().
 #pragma once

@@ -12,7 +12,7 @@ namespace tanist {
 // none, `encrypt_at_rest` creates the default file; a named file is refused. Without that setting
 // the result may be null. A key may exist then, too: the log may still have encrypted records.
 Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout, const Settings& settings);
-// How records are stored that `key` seals. Reads the key's file.
+// Returns `sealed` if the key's file still has `key`, and `key_is_gone` otherwise.
 LogSeal seal_with(const LogCipher& key, const Layout& layout, const Settings& settings);
 // May create the key. Errors: as log_cipher().
 Result<LogOptions> log_options(const Layout& layout, const Settings& settings);

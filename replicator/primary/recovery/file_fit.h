@@ -34,7 +34,7 @@ Result<bool> is_proved(const std::function<Result<bool>()>& compare);
 // Opens no connection, and other programs may use the database meanwhile.
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen);
 // corrupt: the file is as a clean stop has left it, and its WAL seems to be from before that stop.
-// SQLite would put the old pages over the newer ones. It is recorded as the refusal above.
+// SQLite would put the old pages over the newer ones. Layout::misfit() records the refusal.
 // io: as is_proved(). Opens no connection.
 Status refuse_earlier_wal(const Layout& layout, Log& log);
 // Until this call, a refused file stays refused if a program writes it.
