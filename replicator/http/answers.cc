@@ -19,7 +19,9 @@ HttpAnswer one_line(int code, const std::string& line) {
 
 constexpr const char* kPathLeadsElsewhere = "its path leads to a database that is not replicated";
 
-HttpAnswer verdict(const std::string& why_not) {
+// If the request has named a database of a group, the node and that database must both pass.
+HttpAnswer verdict(const Json& status, std::string why_not) {
+    if (why_not.empty()) why_not = text(at(at(status, "databases"), "asked"), "problem");
     return why_not.empty() ? one_line(200, "yes") : one_line(503, why_not);
 }
 
@@ -78,7 +80,7 @@ HttpAnswer probe_replica(const Json& status, const std::optional<std::string>& l
         if (!parsed.ok()) return one_line(400, parsed.error().message);
         most = std::chrono::duration<double>(*parsed).count();
     }
-    return verdict(why_no_replica(status, most));
+    return verdict(status, why_no_replica(status, most));
 }
 
 Json or_null(const std::optional<double>& value) { return value ? Json(*value) : Json(); }
@@ -95,12 +97,12 @@ Json without_ids(Json status) {
 HttpAnswer answer_http(const std::string& path, const std::optional<std::string>& lag,
                        const std::string& status_text) {
     const Json status = parse_json(status_text);
-    if (!status.is_object()) return verdict("no status");
+    if (!status.is_object()) return one_line(503, "no status");
     if (path == "/metrics") {
         return {200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(status_text)};
     }
-    if (path == "/health") return verdict(why_unhealthy(status));
-    if (path == "/primary") return verdict(why_no_primary(status));
+    if (path == "/health") return verdict(status, why_unhealthy(status));
+    if (path == "/primary") return verdict(status, why_no_primary(status));
     if (path == "/replica") return probe_replica(status, lag);
     if (path == "/status") return {200, "application/json", without_ids(status).dump() + "\n"};
     if (path == "/") return {200, "text/html; charset=utf-8", kPage};
@@ -111,7 +113,7 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
 HttpAnswer answer_overview(const std::string& status_text, const StatusHistory& history,
                            Instant now) {
     const Json status = parse_json(status_text);
-    if (!status.is_object()) return verdict("no status");
+    if (!status.is_object()) return one_line(503, "no status");
     const auto ago = [&](Instant when) {
         return std::chrono::duration<double>(now - when).count();
     };

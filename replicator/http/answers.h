@@ -11,7 +11,7 @@
 //   /overview  what that page shows; its form may change with the page
 //
 // /health, /primary and /replica are probes for load balancers, which only need the code. The body
-// has the reason.
+// has the reason. In a group, ?database=acme.db also needs that database, without a problem.
 #pragma once
 
 #include <optional>

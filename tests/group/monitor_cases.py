@@ -159,3 +159,16 @@ def a_watched_line_shows_holds_problems_and_an_unknown_lag(lab):
     eventually(lambda: ' held' in watched_line(lab, 'b') and 'with a problem: 1' in watched_line(lab, 'a'))
     with frozen(lab, 'b'):
         eventually(lambda: re.search(r'silent behind unknown .*\| .*done nothing', watched_line(lab, 'b')))
+
+
+@case
+def a_probe_for_one_database_fails_while_that_database_is_absent_or_stuck(lab):
+    def answer(path):
+        try:
+            return urllib.request.urlopen(f'http://{address}{path}').status
+        except urllib.error.HTTPError as error:
+            return error.code
+    create('a/good.db'), os.makedirs('b/stuck.db'), os.chmod('b', 0o700), lab.cluster('ab', '--http', '127.0.0.1:*'), create('a/stuck.db')
+    address = lab.nodes['b'].stdout.readline().split()[-1]
+    eventually(lambda: 'stuck.db' in str(lab.databases('b')['problems']) and answer('/replica?database=good.db') == 200)
+    assert answer('/replica?database=stuck.db') == answer('/replica?database=absent.db') == 503
