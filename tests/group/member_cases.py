@@ -362,7 +362,8 @@ def a_remote_switchover_that_waits_leaves_its_key_the_fence(lab):
 
 @case
 def a_remote_verify_of_a_group_says_what_it_has_not_compared(lab):
-    assert 'not compared' in lab.must('verify', *with_operator(lab))['warning']
+    done = subprocess.run([lab.build + '/tanist', 'verify', *with_operator(lab)], capture_output=True, text=True)
+    assert done.returncode == 4 and 'not compared' in done.stderr and 'equal' in done.stdout
 
 
 @case

@@ -106,13 +106,14 @@ Exit run(const Options& options, Kind kind) {
         report["integrity_check"] = say_integrity(found);
     }
     if (!files.is_null()) report["files"] = files;
+    ExitCode code = with_files(code_of(report, found), files);
     if (files.is_null() && text(report, "database").ends_with(Layout::kPack)) {
+        if (code == kExitDone && kind == Kind::verify) code = kExitUnreachable;
         report["warning"] =
             "the primary's databases were not compared with its pack; for that, run this on its "
             "machine";
         note(NoteLevel::warning, text(report, "warning"));
     }
-    const ExitCode code = with_files(code_of(report, found), files);
     if (options.json) {
         print_json(report);
         return code;
