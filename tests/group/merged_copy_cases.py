@@ -6,6 +6,7 @@ from groups import *
 from limit_cases import single_pair
 from schema_cases import for_group_and_single
 from ship_thread_cases import application, without_daemon
+from sync_cases import A, B, set_up, start
 from voter_cases import elect
 
 
@@ -58,6 +59,13 @@ def a_refused_wal_takes_no_asynchronous_commit_and_no_last_close(lab):
 def a_refusal_lasts_if_a_stock_reader_has_written_the_old_wal_back(lab):
     refuse_old_wal_of_an_asynchronous_database(lab), values('a/x.db')
     assert 'may be damaged' in lab.refusal('--db', 'a/x.db')
+
+
+@case
+def a_wal_that_a_power_cut_brings_back_after_a_change_of_role_is_not_refused(lab):
+    lab.own_machine('a'), create(A, 1), set_up(lab), lab.program(A, "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(2)")
+    lab.must('switchover', A), insert(db := lab.waiting(B, 'applied:1'), 3), db.close(), lab.must('switchover', B)
+    lab.stop('a'), lab.cut_power('a'), start(lab, 'a'), lab.program(A, 'INSERT INTO t VALUES(4)'), shows(B, 1, 2, 3, 4)
 
 
 @case

@@ -78,6 +78,42 @@ Result<std::optional<WalChecksum>> checksum_at(const File& wal, const WalHeader&
     return found;
 }
 
+// Pages beyond the end of the file read as zeros.
+Status read_page(const SharedLock& file, const std::string& db, Pgno page, MutableBytes image) {
+    std::ranges::fill(image, 0);
+    const auto at = static_cast<off_t>(uint64_t{page.value - 1} * image.size());
+    if (::pread(file.fd(), image.data(), image.size(), at) >= 0) return ok_status();
+    return corrupt("cannot read " + db);  // as at a bad sector
+}
+
+// True if the commits that SQLite would recover from the WAL give another database than the file.
+Result<bool> does_wal_change_file(const std::string& db) {
+    const File wal = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
+    const WalHeader header = TANIST_TRY(read_wal_header(wal));
+    const SharedLock file = TANIST_TRY(SharedLock::open(db));
+    const uint64_t file_pages = TANIST_TRY(stat_path(db)).bytes / header.page_bytes;
+    const uint64_t end = TANIST_TRY(wal.stat()).bytes;
+    Bytes frame(kWalFrameHeaderBytes + header.page_bytes), found(header.page_bytes);
+    const ByteView image = ByteView(frame).subspan(kWalFrameHeaderBytes);
+    WalChecksum running = header.checksum;
+    std::set<Pgno> others;
+    bool changes = false;
+    for (uint64_t at = kWalHeaderBytes; at + frame.size() <= end; at += frame.size()) {
+        TANIST_TRY(wal.read_exactly_at(at, frame));
+        const WalFrameHeader stored = decode_wal_frame_header(frame);
+        encode_wal_frame_header(stored.pgno, stored.db_pages, header.salt,
+                                header.big_endian_checksums, image, running, frame);
+        if (stored.salt != header.salt || stored.checksum != running) break;
+        TANIST_TRY(read_page(file, db, stored.pgno, found));
+        others.erase(stored.pgno);
+        if (!std::ranges::equal(found, image)) others.insert(stored.pgno);
+        if (stored.db_pages == 0) continue;
+        changes = stored.db_pages != file_pages ||
+                  (!others.empty() && others.begin()->value <= stored.db_pages);
+    }
+    return changes;
+}
+
 // The last WAL of the log, if it is whole, has no page that the file lacks.
 Result<bool> has_earlier_wal(const Layout& layout, Log& log) {
     const auto stop = decode_clean_stop(TANIST_TRY(read_if_there(layout.clean_stop(), 4096)));
@@ -211,11 +247,8 @@ Result<std::set<Pgno>> find_other_pages_of_file(
     const std::string& db, LogReader& log, Lsn last,
     const std::function<bool(const RecordHeader&)>& goes_on) {
     const SharedLock file = TANIST_TRY(SharedLock::open(db));
-    const auto read = [&](Pgno page, MutableBytes image) -> Status {
-        std::ranges::fill(image, 0);
-        const auto at = static_cast<off_t>(uint64_t{page.value - 1} * image.size());
-        if (::pread(file.fd(), image.data(), image.size(), at) >= 0) return ok_status();
-        return corrupt("cannot read " + db);  // as at a bad sector
+    const auto read = [&](Pgno page, MutableBytes image) {
+        return read_page(file, db, page, image);
     };
     return find_other_pages(log, last, goes_on, read);
 }
@@ -249,8 +282,12 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
 }
 
 Status refuse_earlier_wal(const Layout& layout, Log& log) {
-    if (layout.is_group() || !TANIST_TRY(is_proved([&] { return has_earlier_wal(layout, log); })))
-        return ok_status();
+    // After a replay or a change of role, the log does not name the last frame of a sound WAL.
+    const auto undoes_commits = [&]() -> Result<bool> {
+        if (!TANIST_TRY(has_earlier_wal(layout, log))) return false;
+        return does_wal_change_file(layout.db);
+    };
+    if (layout.is_group() || !TANIST_TRY(is_proved(undoes_commits))) return ok_status();
     note_misfit(layout, TANIST_TRY(stat_path(layout.db)));
     return corrupt(
         layout.db +
