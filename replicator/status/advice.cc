@@ -20,12 +20,21 @@ std::string start_command(const Layout& layout, Role role) {
            (needs_service(layout, role) ? " --listen ENDPOINT" : "") + last.options;
 }
 
+std::string describe_misfit(const Layout& layout) {
+    if (!path_exists(layout.misfit())) return "";
+    return layout.db +
+           " did not fit its -wal, so it takes no writes; let no program open it, because a close "
+           "joins the two";
+}
+
 std::string stopped_advice(const Layout& layout, Role role, bool is_superseded) {
     if (is_superseded) {
         return "the epoch of this node has ended, and no tanistd runs; to make it a replica, start "
                "`" +
                start_command(layout, Role::replica) + "`";
     }
+    if (const std::string why = describe_misfit(layout); !why.empty() && role != Role::replica)
+        return why + "; for the remedy, run `" + start_command(layout, role) + "`";
     if (needs_service(layout, role)) {
         return std::string("no tanistd runs for this ") +
                (role == Role::replica ? "replica" : "voter") + "; start `" +

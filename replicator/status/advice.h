@@ -15,6 +15,8 @@ bool needs_service(const Layout& layout, Role role);
 std::string start_command(const Layout& layout, Role role);
 // The problem of a node whose engine or daemon does not run.
 std::string stopped_advice(const Layout& layout, Role role, bool is_superseded);
+// Why the last engine refused its database, as far as that outlasts a boot. "": it did not.
+std::string describe_misfit(const Layout& layout);
 // "restart process 12". If the stop may hand the primary's role over, it also names `tanist pause`.
 std::string restart_advice(const Control& control, const Layout& layout);
 // What a fence refuses, and how to end or complete it.

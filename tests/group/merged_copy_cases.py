@@ -62,6 +62,12 @@ def a_refusal_lasts_if_a_stock_reader_has_written_the_old_wal_back(lab):
 
 
 @case
+def a_refused_wal_is_named_after_a_boot(lab):
+    refuse_old_wal_of_an_asynchronous_database(lab), os.remove('a/x.db-tanist/control')
+    assert 'did not fit its -wal' in lab.problems('a/x.db') and 'did not fit its -wal' in str(lab.tanist('doctor', 'a/x.db'))
+
+
+@case
 def a_wal_that_a_power_cut_brings_back_after_a_change_of_role_is_not_refused(lab):
     lab.own_machine('a'), create(A, 1), set_up(lab), lab.program(A, "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(2)")
     lab.must('switchover', A), insert(db := lab.waiting(B, 'applied:1'), 3), db.close(), lab.must('switchover', B)

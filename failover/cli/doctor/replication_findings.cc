@@ -77,9 +77,10 @@ bool has_engine(const Layout& layout, const Json& status) {
     return flag(at(status, "engine"), "alive") || engine_lives(layout.ship_lock());
 }
 
-std::string damage_at_last_start(const Layout& layout) {
+std::string damage_at_last_start(const Layout& layout, Role role) {
     const Result<Control> control = Control::open(layout.control(), false, false);
-    return control && (*control)->problem_topic == Topic::damage ? control->problem() : "";
+    if (control && (*control)->problem_topic == Topic::damage) return control->problem();
+    return role == Role::replica ? "" : describe_misfit(layout);
 }
 
 void find_engine(const Layout& layout, const Json& status, Role role, Findings& findings) {
@@ -89,7 +90,7 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
         findings.fails(check, silence, "resume the process, or stop it");
     } else if (flag(at(status, "engine"), "alive")) {
         findings.passes(check, "running");
-    } else if (const std::string why = damage_at_last_start(layout); !why.empty()) {
+    } else if (const std::string why = damage_at_last_start(layout, role); !why.empty()) {
         findings.fails(check, "not running, and its last start has failed: " + why,
                        "after that: " + start_command(layout, role));
     } else if (role == Role::replica) {
