@@ -17,7 +17,11 @@ Status check_mounts(const Layout& layout, const std::string& directory) {
     const NameSet lines = TANIST_TRY(read_names(layout.mounts()));
     for (const std::string& line : lines) {
         const std::string point = directory_part(line), path = layout.path_of(point);
+        if (point.empty())
+            return corrupt(layout.mounts() + " is damaged; if all disks are mounted, remove it");
+        // An earlier version has recorded no volume.
         if (!directory.starts_with(point) || line == point + birth_of(path)) continue;
+        if (line == point + birth_of(path) + TANIST_TRY(volume_of(path))) continue;
         if (path_exists(layout.path_of(directory) + kAcceptFile)) break;
         return invalid(path +
                        " lacks the disk that was mounted there, so its databases wait; mount that "
@@ -35,7 +39,8 @@ Status record_mounts(const Layout& layout, const std::string& directory) {
                   [&](const auto& one) { return directory.starts_with(directory_part(one)); });
     for (size_t end = 0; (end = directory.find('/', end + 1)) != std::string::npos;) {
         const std::string point = directory.substr(0, end + 1), path = layout.path_of(point);
-        if (TANIST_TRY(is_mount_point(path))) lines.insert(point + birth_of(path));
+        if (!TANIST_TRY(is_mount_point(path))) continue;
+        lines.insert(point + birth_of(path) + TANIST_TRY(volume_of(path)));
     }
     return lines == before ? ok_status() : write_names(layout.mounts(), lines);
 }

@@ -17,6 +17,7 @@ inline constexpr const char* kAcceptFile = ".group-accept";
 std::string command_to_accept(const std::string& path);  // `path` ends with a slash
 
 // invalid: `directory` or one above it lacks the disk that was mounted there, and is not accepted.
+// corrupt: the record is damaged.
 Status check_mounts(const Layout& layout, const std::string& directory);
 // Requires: check_mounts() has passed.
 Status record_mounts(const Layout& layout, const std::string& directory);

@@ -208,7 +208,7 @@ Result<NameSet> identify_directories(const Layout& layout, const Patterns& patte
         const std::string path = layout.path_of(directory);
         const std::string birth = directory.empty() ? "" : birth_of(path);
         if (birth.empty() || !check_mounts(layout, directory)) continue;
-        lines.insert(directory + birth + TANIST_TRY(subvolume_of(path)));
+        lines.insert(directory + birth + TANIST_TRY(volume_of(path)));
     }
     return lines;
 }

@@ -30,6 +30,9 @@ std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
 // "@257" for a directory in that subvolume of btrfs, else "". A snapshot has the birth_of() of its
 // original, and another subvolume. The number survives a boot. An error may be transient.
 Result<std::string> subvolume_of(const std::string& directory);
+// The same, or "@" and the id of the file system for the root of an ext4. All those roots have one
+// inode, and their birth is in whole seconds. So disks from one script have the same birth_of().
+Result<std::string> volume_of(const std::string& directory);
 // On btrfs a store into a mapping needs a new block, and raises SIGBUS if the disk is full. This
 // makes an empty file reuse its blocks, unless a snapshot shares them.
 void overwrite_in_place(const File& empty);

@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <bit>
 #include <cerrno>
 #include <csignal>
 #include <ctime>
@@ -137,6 +138,18 @@ Result<std::string> subvolume_of(const std::string& directory) {
                              : opened.error();
     if (may_be_transient(why)) return why;
     return std::string();
+}
+
+// ext4 derives f_fsid from its UUID. Other file systems may use the device's number, which changes.
+Result<std::string> volume_of(const std::string& directory) {
+    constexpr uint64_t kExtRootInode = 2;
+    const Result<FileStat> found = stat_path(directory);
+    struct statfs facts {};
+    if (!found || found->inode != kExtRootInode) return subvolume_of(directory);
+    if (::statfs(directory.c_str(), &facts) != 0)
+        return Error{Errc::io, "cannot read the file system of " + directory, errno};
+    if (facts.f_type != EXT4_SUPER_MAGIC) return subvolume_of(directory);
+    return "@" + std::to_string(std::bit_cast<uint64_t>(facts.f_fsid));
 }
 
 void overwrite_in_place(const File& empty) {

@@ -22,8 +22,8 @@ constexpr uint64_t kDiskNoteBytesMax = 8192;
 std::string disk_of(const std::string& root) {
     const Result<FileStat> own = stat_path(root);
     const Result<FileStat> parent = stat_path(directory_of(root));
-    const bool is_mount_point = own && parent && own->device != parent->device;
-    return birth_of((is_mount_point ? root : directory_of(root)) + "/.");
+    const bool has_own_device = own && parent && own->device != parent->device;
+    return birth_of((has_own_device ? root : directory_of(root)) + "/.");
 }
 
 // Only the store's own directory is created, never its parent: that may be on a disk that is not

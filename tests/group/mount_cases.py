@@ -72,3 +72,31 @@ def a_directory_that_was_mounted_on_itself_is_not_missed(lab):
     os.makedirs('b/t', 0o700), os.chmod('b', 0o700), lab.mount('b/t', '--bind', 'b/t'), os.makedirs('a/t'), create('a/t/x.db', 1)
     lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), shows('b/t/x.db', 1), lab.stop('b'), subprocess.run(['umount', 'b/t'], check=True)
     lab.start('b'), insert(lab.waiting('a/t/x.db', 'applied:1'), 2)
+
+
+def with_twin_disk(lab, node):
+    """The node had t/ on one of two disks that were formatted in the same second. Now it has the other one."""
+    for disk in '1.img', '2.img':
+        subprocess.run(['/sbin/mkfs.ext4', '-q', disk, '64M'], env={'E2FSPROGS_FAKE_TIME': '1700000000'}, stdout=subprocess.DEVNULL)
+    os.makedirs(node, 0o700, exist_ok=True), lab.mount(node + '/t', '-o', 'loop', '1.img'), os.makedirs('a/t', exist_ok=True)
+    create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), shows('b/t/x.db', 1), lab.stop(node)
+    subprocess.run(['umount', node + '/t'], check=True), lab.mount(node + '/t', '-o', 'loop', '2.img'), lab.start(node)
+
+
+@case
+def a_disk_of_the_same_age_deletes_no_database(lab):
+    with_twin_disk(lab, 'a'), misses_disk(lab, 'a')
+    assert values('b/t/x.db') == [1]
+
+
+@case
+def a_replica_fills_no_disk_of_the_same_age(lab):
+    with_twin_disk(lab, 'b'), misses_disk(lab, 'b')
+    assert not glob.glob('b/t/*.db')
+
+
+@case
+def a_damaged_list_of_mounts_is_named(lab):
+    unmounted(lab), mount(lab), pathlib.Path('b/.group-tanist/mounts').write_bytes(bytes(40)), lab.start('b')
+    eventually(lambda: 'mounts is damaged' in lab.problems('b')), os.remove('b/.group-tanist/mounts')
+    insert(lab.waiting('a/t/x.db', 'applied:1'), 2)

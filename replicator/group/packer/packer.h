@@ -212,7 +212,7 @@ class Packer {
     Instant backlog_since_;            // its files count as due since then
     NameSet arrivals_;                 // they may be known under another name
     NameSet behind_;                   // as in Layout::behind()
-    NameSet directories_;              // as in Layout::directories(): name, birth, subvolume
+    NameSet directories_;              // as in Layout::directories(): name, birth, volume
     NameSet unsaved_tags_;             // packed states that their files have lost
     NameSet recorded_tags_;            // as in Layout::unsaved()
     // The rest of this pass of compare_stamps(). The copied stamps spare searches in the ledger.

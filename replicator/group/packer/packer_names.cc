@@ -122,10 +122,10 @@ Status Packer::check_directory(const std::string& directory) const {
     TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
-    const std::string subvolume = TANIST_TRY(subvolume_of(path));
-    // An earlier version has recorded no subvolume.
+    const std::string volume = TANIST_TRY(volume_of(path));
+    // An earlier version has recorded no volume.
     if (directories_.contains(directory + birth) ||
-        directories_.contains(directory + birth + subvolume))
+        directories_.contains(directory + birth + volume))
         return ok_status();
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
@@ -165,7 +165,7 @@ Status Packer::accept_directory(const std::string& directory,
     const std::string birth = birth_of(path);
     const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };
     const bool is_replaced = std::ranges::any_of(directories_, is_here);
-    // The files of a snapshot have the identities of their originals.
+    // The files of a snapshot, or of a cloned disk, have the identities of their originals.
     const bool is_snapshot = std::ranges::any_of(directories_, [&](const std::string& one) {
         return one.starts_with(directory + birth + "@");
     });
@@ -178,7 +178,7 @@ Status Packer::accept_directory(const std::string& directory,
         const KnownFile known = ledger_.get(name);
         return (is_replaced || known.tag != 0) && stamp->identity() != known.place.stamp.identity();
     };
-    const std::string entry = directory + birth + TANIST_TRY(subvolume_of(path));
+    const std::string entry = directory + birth + TANIST_TRY(volume_of(path));
     const Status known = check_directory(directory);
     // A mark that stayed would accept a later copy of this directory.
     if (directories_.contains(entry) && path_exists(path + kAcceptFile))
