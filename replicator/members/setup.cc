@@ -235,7 +235,7 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     const Result<FileStat> file = stat_path(layout.db);
     replace = replace && file && (file->bytes > 0 || path_exists(layout.db + "-wal"));
     if (node.role == Role::replica) {
-        if (replace) TANIST_TRY(replace_file(layout.replace(), {}));
+        if (replace) TANIST_TRY(replace_file(layout.replace(), view_of(birth_of(layout.db))));
         return settle(layout, node);
     }
     if (node.role == Role::witness)
@@ -260,8 +260,15 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     for (const char* suffix : {"", "-wal", "-shm", "-journal"}) {
         if (path_exists(layout.db + suffix)) TANIST_TRY(make_private(layout.db + suffix));
     }
-    if (replace) TANIST_TRY(replace_file(layout.replace(), {}));
+    if (replace) TANIST_TRY(replace_file(layout.replace(), view_of(birth_of(layout.db))));
     return finish(layout, new_node(Role::replica));
+}
+
+// An earlier version has left the note empty.
+Result<bool> may_replace_database(const Layout& layout) {
+    if (!TANIST_TRY(is_there(layout.replace()))) return false;
+    const Bytes noted = TANIST_TRY(read_file(layout.replace(), 4096));
+    return noted.empty() || as_text(noted) == birth_of(layout.db);
 }
 
 Result<NodeFile> set_up_witness(const Layout& layout) {

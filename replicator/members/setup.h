@@ -42,6 +42,8 @@ Result<NodeFile> set_up_primary(const Layout& layout, Viewer by = Viewer::other)
 // refused: the path holds a primary, or a database that is not a replica. With `replace` such a
 // database will be overwritten; Layout::replace() keeps that permission for the first sync.
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace = false);
+// True if that permission was given for the file that is at the path now.
+Result<bool> may_replace_database(const Layout& layout);
 // Sets up a voter without data: a directory and no database. refused: the path is in use.
 Result<NodeFile> set_up_witness(const Layout& layout);
 // Serialises changes to the files of a directory between processes, with a flock on the directory

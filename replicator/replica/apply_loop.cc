@@ -5,6 +5,7 @@
 
 #include "replicator/apply/wal_writer.h"
 #include "replicator/group/diverged/diverged_files.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -171,7 +172,7 @@ Status ApplyLoop::refuse_foreign_database() {
     const Layout& layout = shared_.layout;
     if (applier_ || (sink_ && !sink_->replaces()) || TANIST_TRY(intent_.read())) return ok_status();
     const bool is_foreign =
-        !TANIST_TRY(is_there(layout.replace())) && TANIST_TRY(has_own_data(layout.db));
+        !TANIST_TRY(may_replace_database(layout)) && TANIST_TRY(has_own_data(layout.db));
     const std::string sentence =
         layout.db +
         " holds another database, so this replica takes no sync; move that file away, or start "

@@ -123,3 +123,11 @@ def a_configured_directory_with_databases_becomes_no_replica(lab):
 def a_configured_directory_of_a_new_replica_takes_no_writes(lab):
     lab.serve('b', *configure_replica()), create('b/eu/x.db', 7)
     assert failure(lab.connect('b/eu/x.db'), 'INSERT INTO t VALUES(8)') and values('b/eu/x.db') == [7]
+
+
+@case
+def a_consent_to_replace_covers_no_later_database(lab):
+    create(A, 1), lab.must('init', A), os.mkdir('b'), create(B, 5), start(lab, 'b', '--replace'), lab.stop('b')
+    [os.remove(path) for path in glob.glob(B + '*') if os.path.isfile(path)], create(B, 42)
+    start(lab, 'b'), lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: 'another database' in lab.problems(B))
+    assert values(B) == [42]
