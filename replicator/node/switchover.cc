@@ -134,6 +134,11 @@ Status check_differences(const Layout& layout, const Control& control, const Mem
             "resync; if it is this node, mend any disk problem in its status, and remove " +
             layout.verified());
     }
+    // As a replica, this node would take the list for its own, and end it when a file equals the
+    // pack.
+    if (may_choose && layout.is_group() && !TANIST_TRY(read_names(layout.differing())).empty())
+        return refused(target.name + " may have a damaged file of this node; first: " +
+                       why_node_differs(layout, Role::primary));
     // When the damaged side is known, the operator removes `differs` or `verified`.
     if (!may_choose || !path_exists(layout.differs()) || verified.is_null()) return ok_status();
     return refused(target.name +

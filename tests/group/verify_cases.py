@@ -433,3 +433,12 @@ def damage_that_the_pack_shares_is_no_difference(lab):
         UPDATE sqlite_master SET sql = 'CREATE INDEX i ON t(-v)' WHERE name = 'i'"""), lab.cluster()
     done = subprocess.run([lab.build + '/tanist', 'verify', '--deep', 'a'], capture_output=True, text=True)
     assert done.returncode == 1 and 'x.db  integrity_check' in done.stdout and 'DIFFERS' not in done.stdout
+
+
+@case
+def a_switchover_does_not_forget_a_file_that_differed_on_the_primary(lab):
+    with change_unseen(lab, 8188):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+    os.chmod('a/x.db', 0o640), shows('b/x.db', 'evil')
+    assert 'may have a damaged file' in lab.tanist('switchover', 'a', '--to', 'b')['error']['message']
+    os.remove('a/.group-tanist/differing'), lab.must('switchover', 'a', '--to', 'b')
