@@ -61,11 +61,13 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
                                  "forget-voters` (--force for a leaked key)"};
 }
 
-// A stopped primary has no lease to keep. It must be elected again, without the removed voter.
-Status check_restart_is_elected(const Layout& layout, const MemberList& rest, const Member& removed,
-                                const NodeKey& self) {
+// A stopped primary must be elected again, without the removed voter. A running one needs an
+// election to take that vote away, and with keys it no longer hears that voter.
+Status check_rest_elects(const Layout& layout, const MemberList& rest, const Member& removed,
+                         const NodeKey& self, bool runs) {
     const Result<failover::Config> config = config_of(rest);
-    if (!config || rest.voters.empty() || removed.endpoint.empty()) return ok_status();
+    if (!config || rest.voters.empty() || removed.endpoint.empty() || (runs && !rest.has_keys()))
+        return ok_status();
     std::vector<Member> asked = rest.others(self);
     asked.push_back(removed);
     const std::vector<PolledStatus> answers = poll_status(layout, Settings{}, asked, kPollPatience);
@@ -88,6 +90,11 @@ Status check_restart_is_elected(const Layout& layout, const MemberList& rest, co
         return said == answers.end() || !said->suspect;
     });
     if (!is_needed(suspects) && !is_needed({})) return ok_status();
+    if (runs) {
+        return Error{Errc::busy, "without " + removed.name +
+                                     " too few voters answer to elect a primary; first start or "
+                                     "remove the others (--force for a leaked key)"};
+    }
     return refused("this node's daemon is stopped, and without " + removed.name +
                    " too few voters answer to elect it; first start it and the others; a lone node "
                    "needs `tanist members forget-voters` (--force for a leaked key)");
@@ -256,8 +263,8 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     if (command.force) return ok_status();
     TANIST_TRY(check_voters_can_elect(list, removed));
     const bool runs = TANIST_TRY(is_ship_lock_held(layout.ship_lock()));
-    TANIST_TRY(runs ? check_lease_stays(layout, list, removed)
-                    : check_restart_is_elected(layout, list, removed, self));
+    if (runs) TANIST_TRY(check_lease_stays(layout, list, removed));
+    TANIST_TRY(check_rest_elects(layout, list, removed, self, runs));
     const bool has_data = !removed.witness && !is_operator(removed.rights);
     return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
 }

@@ -2,9 +2,9 @@
 import shutil
 
 from groups import *
-from member_cases import use_invitations
+from member_cases import keyed_cluster, use_invitations
 from unlisted_cases import A, B, C, add_third, end, set_up
-from voter_cases import elect
+from voter_cases import elect, voters
 
 
 def is_removed(lab, target):
@@ -146,3 +146,12 @@ def a_removed_voter_is_elected_if_it_alone_has_a_confirmed_commit(lab):
 def a_removal_names_a_voting_witness_that_has_not_heard_of_it(lab):
     elect(lab, 'abcvw', 'durable:1'), lab.kill('w')
     assert lab.must('members', 'remove', 'a', 'c')['not_taken_by'] == lab.endpoint('w')
+
+
+@case
+def a_voter_with_a_key_is_not_cut_off_while_the_election_needs_it(lab):
+    keyed_cluster(lab, 'abcde', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(voters(lab, node) == 5 for node in 'abcde'))
+    b, c, *_ = 'abcde'.replace(a := lab.leader(), '').replace('a', '')
+    lab.kill(c)
+    assert 'too few voters answer' in lab.tanist('members', 'remove', a, b)['error']['message']
+    lab.must('members', 'remove', a, c), eventually(lambda: voters(lab, a) == 4)
