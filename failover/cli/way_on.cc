@@ -84,6 +84,14 @@ Json way_if_left_behind(const std::vector<Asked>& answering,
         answering.front(), "status", "");
 }
 
+// "no node takes writes; start a, b"
+std::string advise_to_start(const std::vector<std::string>& missing) {
+    std::string why = "no node takes writes";
+    for (const std::string& name : missing)
+        why += (&name == &missing.front() ? "; start " : ", ") + name;
+    return why;
+}
+
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
                 const Json& authority, const Json& move, bool may_be_removed) {
@@ -101,14 +109,13 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     }
     if (Json left = way_if_left_behind(answering, missing, authority); left.is_object())
         return left;
-    std::string why = "no node takes writes";
     for (const Asked& node : answering) {
         if (node.said.blocks_election)
-            return way(why + "; make room on the disk of " + node.name + ", or repair it", node,
-                       "doctor", "");
+            return way(
+                "no node takes writes; make room on the disk of " + node.name + ", or repair it",
+                node, "doctor", "");
     }
-    for (const std::string& name : missing)
-        why += (&name == &missing.front() ? "; start " : ", ") + name;
+    std::string why = advise_to_start(missing);
     if (!missing.empty() && has_authority && flag(authority, "fails"))
         why += " or repair the authority";
     if (!missing.empty()) why += ", or if that cannot be done";
@@ -157,16 +164,61 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
                (safe ? "" : force) + (replicas < std::max(needed, 1u) ? " --degrade" : ""));
 }
 
-// The voters if this node votes, else the members with data.
+bool is_voter(const Json& failover, const Member& member) {
+    return std::ranges::any_of(at(failover, "voters"),
+                               [&](const Json& voter) { return voter["name"] == member.name; });
+}
+
+// The members with data, and the witnesses that vote.
 std::vector<Member> members_to_ask(const MemberList& list, const Json& failover) {
     std::vector<Member> members = list.others({});
-    std::erase_if(members, [&](const Member& member) {
-        if (!failover.is_object()) return member.witness;
-        const Json& voters = failover["voters"];
-        return std::none_of(voters.begin(), voters.end(),
-                            [&](const Json& voter) { return voter["name"] == member.name; });
-    });
+    std::erase_if(members,
+                  [&](const Member& one) { return one.witness && !is_voter(failover, one); });
     return members;
+}
+
+// A new member gets its vote by an election. Until then it can lead only without the voters.
+Json way_without_voters(const std::string& why, const Asked& node) {
+    return way(why + "; stop the tanistd of " + node.name + ", and before its start", node,
+               "members forget-voters", "");
+}
+
+// If the voters must give commits up, a member without a vote may still have them.
+Json way_to_new_member(const Json& chosen, const std::vector<Asked>& voters,
+                       const std::vector<Asked>& new_members,
+                       const std::vector<std::string>& missing) {
+    const std::string command = text(chosen, "command");
+    if (new_members.empty() || missing.empty() ||
+        (command.find("--force") == std::string::npos && !command.starts_with("tanist restore")))
+        return {};
+    const Asked& best = *best_of(new_members);
+    if (!best.may_lead || !best.said.whole || best.said.log_end <= best_of(voters)->said.log_end)
+        return {};
+    return way_without_voters(advise_to_start(missing) +
+                                  ", or if that cannot be done, go on with " + best.name +
+                                  ", which has most of the history and no vote",
+                              best);
+}
+
+// For a replica that has no vote yet, and hears no primary.
+Json way_of_new_member(const Layout& layout, const MemberList& keys, const Asked& self) {
+    std::vector<Member> members = keys.others({});
+    std::erase_if(members, [&](const Member& member) { return member.name == self.name; });
+    const auto answers = poll_status(layout, Settings{}, members, kPollPatience);
+    if (!check_asked(answers) || std::ranges::any_of(answers, &PolledStatus::open)) return {};
+    std::vector<std::string> missing;
+    for (size_t i = 0; i < members.size(); ++i) {
+        if (!answers[i].reached || answers[i].group != self.said.group) {
+            missing.push_back(members[i].name);
+        } else if (answers[i].votes) {
+            return answers[i].leaderless
+                       ? way("no node takes writes, and this node has no vote yet",
+                             {members[i].name, true, answers[i]}, "status", "")
+                       : Json();
+        }
+    }
+    if (missing.empty()) return {};
+    return way_without_voters(advise_to_start(missing) + ", or if all voters are lost", self);
 }
 
 // Without voters only the primary dials, so only its list counts.
@@ -361,45 +413,10 @@ Json way_to_be_reached(const MemberList& list, const Asked& self, const Asked& o
                other, "members move", " " + shell_word(self.name) + " ADDRESS");
 }
 
-Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
-                         const Asked& self) {
-    const Json& failover = at(status, "failover");
-    const std::vector<Member> members = members_to_ask(keys, failover);
-    std::vector<PolledStatus> answers = poll_status(layout, Settings{}, members, kPollPatience);
-    if (const Status asked = check_asked(answers); !asked)
-        return way(asked.error().message, self, "doctor", "");
-    const std::string listens = text(status, "endpoint");
-    const bool is_copy =
-        self.said.sessions.empty() && std::ranges::any_of(answers, [&](const PolledStatus& other) {
-            return std::ranges::count(other.sessions, self.name) != 0;
-        });
-    std::vector<Asked> answering = {self};
-    std::vector<std::string> missing;
-    const Member* misplaced = nullptr;  // this node, if it does not answer at its listed address
-    const Member* moved = nullptr;
-    for (size_t i = 0; i < members.size(); ++i) {
-        const Member& member = members[i];
-        answers[i].reached &= answers[i].group == self.said.group;
-        const bool reached = answers[i].reached;
-        if (member.name == self.name) {
-            if (!reached && !listens.empty()) misplaced = &member;
-            continue;
-        }
-        const bool may_lead = keys.may_lead(member.key);
-        if (reached)
-            answering.push_back({member.name, may_lead, answers[i], has_vote(failover, answers[i]),
-                                 member.holds(keys.author)});
-        if (!reached) missing.push_back(member.name);
-        if (!reached && is_heard(failover, member.name)) moved = &member;
-    }
-    if (members.empty()) missing.push_back("the primary");
-    Json move;
-    if (misplaced != nullptr) {
-        if (listens != misplaced->endpoint && is_copy) return way_of_copy(self);
-        const AddressAdvice advice = advise_address(layout, status, *misplaced, answering);
-        if (advice.comes_first) return advice.way;
-        move = advice.way;
-    }
+// One member may explain the state without a promotion. `answering` begins with this node.
+Json way_to_mend_link(const Layout& layout, const MemberList& keys, const std::string& listens,
+                      bool misplaced, const std::vector<Asked>& answering) {
+    const Asked& self = answering.front();
     for (const Asked& node : answering) {
         if (Json rejoin = way_to_rejoin(layout, keys, self, node); rejoin.is_object())
             return rejoin;
@@ -418,9 +435,65 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
                                          : "the primary is fenced",
                        node, "unfence", "");
     }
+    return {};
+}
+
+Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
+                         const Asked& self) {
+    const Json& failover = at(status, "failover");
+    const std::vector<Member> members = members_to_ask(keys, failover);
+    std::vector<PolledStatus> answers = poll_status(layout, Settings{}, members, kPollPatience);
+    if (const Status asked = check_asked(answers); !asked)
+        return way(asked.error().message, self, "doctor", "");
+    const std::string listens = text(status, "endpoint");
+    const bool is_copy =
+        self.said.sessions.empty() && std::ranges::any_of(answers, [&](const PolledStatus& other) {
+            return std::ranges::count(other.sessions, self.name) != 0;
+        });
+    std::vector<Asked> answering = {self}, new_members;
+    std::vector<std::string> missing;
+    const Member* misplaced = nullptr;  // this node, if it does not answer at its listed address
+    const Member* moved = nullptr;
+    for (size_t i = 0; i < members.size(); ++i) {
+        const Member& member = members[i];
+        answers[i].reached &= answers[i].group == self.said.group;
+        const bool reached = answers[i].reached;
+        if (member.name == self.name) {
+            if (!reached && !listens.empty()) misplaced = &member;
+            continue;
+        }
+        const bool may_lead = keys.may_lead(member.key);
+        if (failover.is_object() && !is_voter(failover, member)) {
+            if (reached) new_members.push_back({member.name, may_lead, answers[i], false});
+            continue;
+        }
+        if (reached)
+            answering.push_back({member.name, may_lead, answers[i], has_vote(failover, answers[i]),
+                                 member.holds(keys.author)});
+        if (!reached) missing.push_back(member.name);
+        if (!reached && is_heard(failover, member.name)) moved = &member;
+    }
+    if (members.empty()) missing.push_back("the primary");
+    Json move;
+    if (misplaced != nullptr) {
+        if (listens != misplaced->endpoint && is_copy) return way_of_copy(self);
+        const AddressAdvice advice = advise_address(layout, status, *misplaced, answering);
+        if (advice.comes_first) return advice.way;
+        move = advice.way;
+    }
+    if (Json link = way_to_mend_link(layout, keys, listens, misplaced != nullptr, answering);
+        link.is_object())
+        return link;
+    for (const Asked& node : new_members) {
+        if (Json rejoin = way_to_rejoin(layout, keys, self, node); rejoin.is_object())
+            return rejoin;
+    }
     answers.push_back(self.said);
     Json chosen = choose_way(answering, missing, at(failover, "authority"), move,
                              !self.said.votes && may_all_be_removed(keys, answers));
+    if (Json longer = way_to_new_member(chosen, answering, new_members, missing);
+        longer.is_object())
+        chosen = std::move(longer);
     if (chosen.is_object() && moved != nullptr) return way_to_moved_voter(*moved, answering);
     if (Json cut = way_to_unreached_primary(answering); chosen.is_object() && cut.is_object())
         return cut;
@@ -476,8 +549,9 @@ Json find_way_on(const Layout& layout, const Json& status) {
     if (self.said.role == "fenced") return way_of_primary(self);
     const bool has_data = text(status, "data") != "empty" && path_exists(layout.db);
     const bool leaderless =
-        self.said.votes ? self.said.leaderless
-                        : text(status, "link") == "waiting" && has_data && !has_voters(layout);
+        self.said.votes ? self.said.leaderless : text(status, "link") == "waiting" && has_data;
+    if (leaderless && !self.said.votes && has_voters(layout))
+        return way_of_new_member(layout, *keys, self);
     return (leaderless ? way_without_primary : way_of_replica)(layout, status, *keys, self);
 }
 

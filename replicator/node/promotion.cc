@@ -26,7 +26,8 @@ struct PromotionPlan {
     std::vector<Member> promising;  // those whose promise to another node has not run out
     bool promises_itself = false;   // the same for this node
     size_t needed = 0;              // data members that must answer, this node included
-    size_t trusted = 0;  // data members that answer and are not suspect, this node included
+    size_t replicas = 0;  // other data members that answer and have a vote, so they can confirm
+    size_t trusted = 0;   // those of them, and this node, that are not suspect
     Epoch next;
 };
 
@@ -72,14 +73,17 @@ Member with_usable_keys(Member member, const PolledStatus& answer) {
     return member;
 }
 
-// A new member has no vote yet. A witness may have a later list of voters, which no node takes from
-// it.
+// A new member has no vote yet.
+bool has_vote(const failover::Config& config, const Member& member) {
+    return config.manual() || config.votes(member.key) || config.votes(member.old_key);
+}
+
+// A witness may have a later list of voters, which no node takes from it.
 bool may_grant(const failover::Config& config, const Member& member, const PolledStatus& answer) {
     if (config.manual()) return true;
     const bool is_ahead =
         answer.voters > std::pair<Epoch, uint64_t>(config.id.epoch, config.id.version);
-    return (config.votes(member.key) || config.votes(member.old_key)) &&
-           !(member.witness && is_ahead);
+    return has_vote(config, member) && !(member.witness && is_ahead);
 }
 
 bool is_trusted(const PolledStatus& answer) { return !answer.suspect && !answer.lost_hard_state; }
@@ -108,9 +112,8 @@ void check_own_vote(PromotionPlan& plan, const failover::Config& config, const N
 
 // Witnesses make a majority, but they confirm nothing.
 void count_replicas(PromotionPlan& plan, const failover::Config& config) {
-    const auto replicas = std::ranges::count(plan.answering, false, &Member::witness);
     const bool degrades = config.on_unavailable == failover::OnUnavailable::degrade;
-    if (!plan.can_open || degrades || replicas >= config.sync_k) return;
+    if (!plan.can_open || degrades || plan.replicas >= config.sync_k) return;
     plan.can_open = false;
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
@@ -132,8 +135,7 @@ void weigh_degrade(PromotionPlan& plan, const failover::Config& config, Position
     const Epoch degraded_in = newest.policy.first;
     if (newest.policy_k >= config.sync_k || degraded_in == Epoch(0) || degraded_in < end.epoch)
         return;
-    const size_t replicas = std::ranges::count(plan.answering, false, &Member::witness);
-    if (replicas + newest.policy_k >= failover::k_max(config)) return;
+    if (plan.replicas + newest.policy_k >= failover::k_max(config)) return;
     plan.unsafe.push_back(
         "the primary has degraded, so members that do not answer may have the only copies of its "
         "last commits");
@@ -163,10 +165,9 @@ void warn_of_incomplete_fence(PromotionPlan& plan, const PolledStatus& answer) {
 
 // Force lowers k, and only the primary's own `ack` raises it again: see with_k_again().
 void warn_of_lost_rule(PromotionPlan& plan, const failover::Config& config, const AckRule& own) {
-    const auto replicas = std::ranges::count(plan.answering, false, &Member::witness);
     const bool keeps_rule =
         own.level >= AckLevel::durable && (own.majority || own.replicas >= config.sync_k);
-    if (plan.can_open || replicas >= config.sync_k || keeps_rule) return;
+    if (plan.can_open || plan.replicas >= config.sync_k || keeps_rule) return;
     add_warning(plan, "force ends the voters' ack=durable:" + std::to_string(config.sync_k) +
                           ", even if the replicas return; to keep it, give every data node that "
                           "setting and restart it");
@@ -195,6 +196,21 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
     } else if (answer.suspect && counts_alone) {
         plan.unsafe.push_back(answer.endpoint + " has lost records that it may have confirmed");
     }
+}
+
+// For a member with more of the history. True: it grants no vote, and cannot be promoted instead.
+bool weigh_ineligible(PromotionPlan& plan, const failover::Config& config, const MemberList& list,
+                      const Member& member, const PolledStatus& answer) {
+    if (!answer.whole || !list.may_lead(member.key)) {
+        plan.unsafe.push_back(answer.endpoint +
+                              " has more of the history, and cannot lead; it loses its vote if "
+                              "the others are no majority");
+        return true;
+    }
+    if (has_vote(config, member)) return false;
+    plan.unsafe.push_back(answer.endpoint +
+                          " has more of the history, and no vote yet; see its status");
+    return true;
 }
 
 // A healthy primary reports `lacks_commits`, too, during each look at its WAL or files.
@@ -324,29 +340,25 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         warn_of_incomplete_fence(plan, answer);
         plan.has_asked_primary |= answer.key == to_string(elections_.list().author);
         if (follows_another(answer)) plan.promising.push_back(members[i]);
-        // Such a voter grants no vote, and nobody could be promoted instead.
+        highest = std::max(highest, answer.epoch);
         if (!config.manual() && answer.log_end > end && !answer.leads &&
-            !(answer.whole && elections_.list().may_lead(members[i].key))) {
-            highest = std::max(highest, answer.epoch);
-            plan.unsafe.push_back(answer.endpoint +
-                                  " has more of the history, and cannot lead; it loses its vote if "
-                                  "the others are no majority");
+            weigh_ineligible(plan, config, elections_.list(), members[i], answer))
             continue;
-        }
         if (config.manual() && answer.key.empty()) {
             plan.json["members"][i]["role"] =
                 answer.role + " of an earlier version, without a vote";
         } else if (config.manual() || has_listed_key(members[i], answer)) {
             plan.answering.push_back(with_usable_keys(members[i], answer));
-            granting += may_grant(config, plan.answering.back(), answer);
-            plan.trusted += !members[i].witness && is_trusted(answer);
+            const bool grants = may_grant(config, plan.answering.back(), answer);
+            granting += grants;
+            plan.replicas += grants && !members[i].witness;
+            plan.trusted += grants && !members[i].witness && is_trusted(answer);
         }
         if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
                 answer.endpoint +
                 " knows a later change of the members, which this node would undo");
         }
-        highest = std::max(highest, answer.epoch);
         // With automatic failover a node may have the primary's role and hold no epoch, for example
         // after a pause.
         if (answer.votes ? answer.leads : answer.open) plan.impossible = refusal_beside(answer);
