@@ -10,6 +10,7 @@
 #include "replicator/config/state/diverged.h"
 #include "replicator/config/state/led.h"
 #include "replicator/group/file_copy.h"
+#include "replicator/group/move/move.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/owner.h"

@@ -1,7 +1,6 @@
 // Operations on a whole group, outside the packer and the unpacker.
 #pragma once
 
-#include <atomic>
 #include <map>
 
 #include "replicator/base/instant.h"
@@ -67,17 +66,5 @@ bool lacks_packed_wal(const SqliteApi& api, const Layout& layout, const std::str
 // "".
 Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, const Layout& layout,
                                                         const std::string& only);
-
-// Moves a database between two groups whose primaries run on this machine. When the new group's
-// replicas have the new file, the old one becomes an empty database that takes no writes. After an
-// error other than unknown_outcome, nothing was moved.
-struct Moved {
-    Nanos pause;  // neither file took writes
-    std::string ack_before;
-    std::string ack;
-    std::string warning;  // why the database is no longer archived; "": it is, or never was
-};
-Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const GroupFile& to,
-                            const std::atomic<bool>& cancelled);
 
 }  // namespace tanist

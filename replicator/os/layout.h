@@ -72,7 +72,7 @@
 //   directories   primary: the identity of each directory   group/packer/
 //   unsaved       primary: lost states that await a copy    group/packer/
 //   restoring     restore_if_missing has not ended          group/whole_group.h
-//   move.lock     flock: the move that is running           group/move.cc
+//   move.lock     flock: the move that is running           group/move/
 //   moves         moves that have not ended                 config/state/moves.h
 //   removed/      replica: deleted and replaced databases   group/file_copy.h
 #pragma once

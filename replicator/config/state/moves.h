@@ -1,5 +1,5 @@
 // The moves that have begun and not ended. Both groups keep a line from before the new file appears
-// until only one of the two files is the database. group/move.cc writes them.
+// until only one of the two files is the database. group/move/move.cc writes them.
 #pragma once
 
 #include "replicator/base/text/printable.h"

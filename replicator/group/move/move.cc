@@ -1,13 +1,15 @@
 // The new file is made first, and follows the old one under our WRITE lock until its replicas have
 // it. Writers pause only for the last few pages. The old file is the database until one
 // commit empties it. After an interruption, only the next run can tell whether that commit counts.
+#include "replicator/group/move/move.h"
+
 #include "replicator/apply/wal_writer.h"
-#include "replicator/base/text/json_text.h"
 #include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
+#include "replicator/group/move/move_side.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
-#include "replicator/shm/pack_request.h"
+#include "replicator/os/event.h"
 #include "replicator/sqlite/btree/failing_views.h"
 #include "replicator/sqlite/database_header.h"
 
@@ -16,14 +18,8 @@ namespace {
 
 constexpr int kMoveRoundsMax = 20;
 constexpr Nanos kQuickRound = 20ms;
-constexpr Nanos kWritersWaitLongest = 3s;
 constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
-constexpr Nanos kReconnectsWithin = 10s;
-constexpr Nanos kStalledAfter = 30s;
-constexpr Nanos kArchiveFailsAfter = 10s;
-
-using Chore = std::function<Status()>;
 
 class ViewedPages final : public PageSource {
   public:
@@ -87,12 +83,6 @@ Error may_have_moved(const Error& why) {
             why.message + "; the move may have happened, so remove neither file, and run it again"};
 }
 
-uint64_t records_stored(const AckPoints& acks, Lsn end) {
-    uint64_t sum = 0;
-    for (const AckPoint& replica : acks.all()) sum += std::min(replica.durable, end).value;
-    return sum;
-}
-
 // A full disk would stop all databases of the group. The file, the pack and the log take room.
 Status check_room_for_move(const GroupFile& file, const FileView& view) {
     constexpr uint64_t kSpareBytes = 64u << 20;  // for the pack's WAL and two segments
@@ -116,159 +106,6 @@ Status check_room_for_move(const GroupFile& file, const FileView& view) {
     return ok_status();
 }
 
-// Under async, any majority of the voters can elect a primary. So each majority with a candidate
-// must include a node that has the move. Witnesses enlarge a majority, and store nothing.
-size_t replicas_for_async(const Control& control) {
-    if (control->lease_deadline_ns.load() == 0) return 1;
-    const size_t replicas = control->peers.load();
-    const Json elections = parse_json(control.failover());
-    const size_t voters =
-        at(elections, "voters").size() + flag(at(elections, "authority"), "votes");
-    const size_t of_voters = voters == 0 ? replicas : std::min(replicas, (voters - 1) / 2);
-    return std::max((replicas + 1) / 2, of_voters);
-}
-
-// One of the two files, and its group.
-struct MoveSide {
-    GroupFile file;
-    const std::atomic<bool>* cancelled;  // null: it is too late for that
-    std::string path = file.group.path_of(file.name);
-    Control control = {};
-    uint64_t epoch = 0;
-    std::optional<FileStamp> first = {};  // of the file, when the move first had it
-    std::string ack = {};
-    uint32_t replicas = 0;  // of the group, when `rule` was chosen
-    AckRule rule = {};      // for the move: that of commits, but durable on replicas
-
-    Status open() {
-        Result<Control> opened = Control::open(file.group.control(), false, true);
-        if (!opened && opened.error().code == Errc::io) return opened.error();
-        if (opened) control = std::move(*opened);
-        if (control) epoch = control->epoch.load();
-        TANIST_TRY(check());
-        follow_rule();
-        return ok_status();
-    }
-    // The group may get another rule or other replicas during the move. A move that needed a
-    // replica still needs one.
-    void follow_rule() {
-        const AckRule now = unpack_commit_policy(control->commit_policy.load()).rule;
-        const uint32_t before = std::exchange(replicas, control->peers.load());
-        if (to_string(now) == ack && replicas == before) return;
-        ack = to_string(now);
-        const bool waited = std::exchange(rule, now).waits();
-        if (waited || rule.waits() || replicas > 0) make_durable();
-    }
-    void make_durable() {
-        if (!rule.waits()) rule.replicas = static_cast<uint16_t>(replicas_for_async(control));
-        rule.level = AckLevel::durable;
-    }
-    Status check_file() const {
-        if (!first) return ok_status();
-        const Result<FileStamp> now = stamp_of(path);
-        if (!now && now.error().code != Errc::not_found) return now.error();
-        if (now && now->identity() == first->identity()) return ok_status();
-        return refused(path + " was removed or replaced during the move");
-    }
-    Status check() const {
-        TANIST_TRY(check_file());
-        return check_group();
-    }
-    Status check_group() const {
-        if (cancelled != nullptr && *cancelled) return refused("a signal has ended the move");
-        if (control && static_cast<Role>(control->role.load()) == Role::fenced)
-            return refused(file.group.root() + " is fenced; see: tanist status");
-        if (control && TANIST_TRY(is_ship_lock_held(file.group.ship_lock())) &&
-            control->epoch.load() == epoch &&
-            static_cast<Role>(control->role.load()) == Role::primary &&
-            lease_gate(*control, boot_now()) == LeaseGate::open) {
-            if (control->group.files_lead.load() != 0 || !follows_pack(file.group, file.name))
-                return ok_status();
-            return refused(file.group.path_of(file.name) +
-                           " takes no writes yet; see: tanist status");
-        }
-        return refused("no primary of " + file.group.root() +
-                       " runs here; start it, or switch the group over to here");
-    }
-    Status has_replicas() const {
-        const uint32_t peers = control->peers.load();
-        uint32_t streaming = 0;
-        // With automatic failover, a replica without a vote confirms nothing.
-        const Json voters = at(parse_json(control.failover()), "voters");
-        for (uint32_t i = 0; i < peers; ++i) {
-            const PeerReport peer = control.peer(i);
-            const auto is_peer = [&](const Json& one) {
-                return text(one, "endpoint") == peer.endpoint;
-            };
-            streaming += peer.state == PeerState::streaming &&
-                         (voters.empty() || std::ranges::any_of(voters, is_peer));
-        }
-        if (!rule.waits() || streaming >= replicas_needed(rule, peers)) return ok_status();
-        return refused("too few replicas follow " + file.group.root() +
-                       " to protect the database; see: tanist status");
-    }
-    // Waits as a commit to the file would. Returns the LSN that covers the file.
-    Result<Lsn> await(Nanos patience, const Chore& meanwhile = ok_status) {
-        WakePipe pipe;
-        PackQuestion question(file.group, control, pipe, {file.name, first->inode});
-        std::optional<Lsn> lsn;
-        uint64_t last_stored = 0;
-        const Instant began = boot_now();
-        for (Instant progress_at = began, followed_at = began;
-             boot_now() < std::min(began + patience, progress_at + kStalledAfter);
-             pause_for(500us)) {
-            if (!lsn) lsn = question.answer(control);
-            if (!lsn) TANIST_TRY(refuse_problem(file.group, control, file.name, began));
-            const AckPoints acks = control.acks();
-            TANIST_TRY(check());
-            follow_rule();
-            if (lsn && (!rule.waits() || satisfied(rule, acks.all(), control->peers.load(), *lsn)))
-                return *lsn;
-            // A replica may connect again, but writers must not wait for that.
-            const Status followed = has_replicas();
-            if (followed) followed_at = boot_now();
-            if (patience <= kWritersWaitLongest || boot_now() - followed_at >= kReconnectsWithin)
-                TANIST_TRY(followed);
-            TANIST_TRY(meanwhile());
-            const uint64_t stored = lsn ? records_stored(acks, *lsn) : 0;
-            if (std::exchange(last_stored, stored) != stored) progress_at = boot_now();
-            if (!lsn) progress_at = std::max(began, Instant{control->group.beat_ns.load()});
-        }
-        return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
-    }
-    // As await(), for a file that is gone. A replica that lags may bring the file back.
-    Status await_removal(const SqliteApi& api) {
-        const auto late = TANIST_TRY(await_packer(api, file.group, file.name));
-        if (!late.empty()) return refused(late.begin()->second);
-        const Lsn end = control.captured().position.lsn;
-        const Instant give_up = boot_now() + kWritersWaitLongest;
-        for (; boot_now() < give_up; pause_for(1ms)) {
-            TANIST_TRY(check_group());
-            if (!rule.waits() || satisfied(rule, control.acks().all(), replicas, end))
-                return ok_status();
-        }
-        return Error{Errc::busy, "the replicas may still have " + path + "; see: tanist status"};
-    }
-    bool archives() const { return control.archive(ArchiveKind::store).has_value(); }
-    // Waits until the archive can restore the file. One failed attempt does not end the wait.
-    Status await_archive(Nanos patience, const Chore& meanwhile = ok_status) {
-        const Lsn lsn = TANIST_TRY(await(patience, meanwhile));
-        const Instant began = boot_now();
-        for (Instant worked_at = began; boot_now() < began + patience; pause_for(1ms)) {
-            TANIST_TRY(check());
-            const ArchiveReport report =
-                control.archive(ArchiveKind::store).value_or(ArchiveReport());
-            if (report.base != Lsn() && report.through >= lsn) return ok_status();
-            if (report.failing.empty()) worked_at = boot_now();
-            if (boot_now() - worked_at >= kArchiveFailsAfter)
-                return refused("the archive of " + file.group.root() + " fails: " + report.failing);
-            control->group.archive_wanted_lsn.store(lsn.value);
-            TANIST_TRY(meanwhile());
-        }
-        return Error{Errc::busy, path + " was not archived in time; see: tanist status"};
-    }
-};
-
 struct Move {
     const SqliteApi& api;
     MoveSide from;
@@ -286,7 +123,7 @@ struct Move {
     Error unless_interrupted(const Error& error) const;
     Status copy_newest(const std::function<Status(PageList)>& write);
     Status open_old_file();
-    Status hold_old_file(const Chore& meanwhile);
+    Status hold_old_file(const MoveSide::Chore& meanwhile);
     Status record(bool has_begun) const;
     Result<bool> finish_interrupted();
     Result<bool> decide_interrupted(const std::string& line);
@@ -337,7 +174,7 @@ Status Move::open_old_file() {
     return view.keep();
 }
 
-Status Move::hold_old_file(const Chore& meanwhile) {
+Status Move::hold_old_file(const MoveSide::Chore& meanwhile) {
     for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
         TANIST_TRY(meanwhile());
         if (boot_now() >= give_up) return view.hold();
