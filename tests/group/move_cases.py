@@ -437,3 +437,20 @@ def a_backup_warns_of_an_interrupted_move(lab):
 def a_repeated_move_that_cannot_decide_says_that_it_may_have_happened(lab):
     kill_move_at_its_last_commit(lab), lab.kill('b'), eventually(lambda: lab.must('status', 'a')['replicas'][0]['state'] != 'streaming')
     assert 'may have happened' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+def ends_after_a_removed_wal(lab, *words):
+    two_groups(lab), lab.program('a/x.db', "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(2)")
+    lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove('a/x.db-wal'), os.remove('a/x.db-shm')
+    lab.spawn([lab.build + '/tanist', *words], 'command.log').wait(PATIENCE)
+    eventually(lambda: [1, 2] in (values('a/x.db'), values('c/x.db')))
+
+
+@case
+def a_move_does_not_put_off_the_repair_of_a_removed_wal(lab):
+    ends_after_a_removed_wal(lab, 'move', 'a/x.db', '--to', 'c')
+
+
+@case
+def a_backup_does_not_put_off_the_repair_of_a_removed_wal(lab):
+    ends_after_a_removed_wal(lab, 'backup', 'a', 'copy')

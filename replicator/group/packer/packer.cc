@@ -184,11 +184,12 @@ Nanos Packer::until_due() const {
     return std::max(due, not_before_) - now;
 }
 
-Packer::Work& Packer::touch(const std::string& name) {
+Packer::Work& Packer::touch(const std::string& name, bool is_request) {
     Work& work = work_.try_emplace(name, api_, layout_.path_of(name)).first->second;
-    work.changed_at = boot_now();
-    work.due = work.due.ns == 0 ? work.changed_at : std::min(work.due, work.changed_at);
-    if (work.pending_since.ns == 0) work.pending_since = work.changed_at;
+    const Instant now = work.touched_at = boot_now();
+    if (!is_request || work.changed_at.ns == 0) work.changed_at = now;
+    work.due = work.due.ns == 0 ? now : std::min(work.due, now);
+    if (work.pending_since.ns == 0) work.pending_since = now;
     work.changed = true;
     work.overwritten |= overwritten_.erase(name) != 0;
     return work;
@@ -220,7 +221,7 @@ bool Packer::listen() {
             if (const auto lsn = capture_(true)) answer_requests(control_, {request.ticket}, *lsn);
             continue;
         }
-        Work& work = touch(request.name);
+        Work& work = touch(request.name, true);
         if (request.release && work.view.is_kept() && work.view.has_other_users()) {
             tickets_.push_back(request.ticket);
         } else {

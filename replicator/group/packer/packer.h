@@ -96,7 +96,8 @@ class Packer {
         bool has_commits = false;     // only chooses the queue, and the limit of jobs
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
-        Instant changed_at;
+        Instant touched_at;
+        Instant changed_at;      // the same, but a repeated request is no change
         Instant pending_since;   // zero: the pack has every change that was reported
         Instant reported_since;  // as pending_since, but only events of inotify count
         int64_t saved_tag = 0;   // see save_lost()
@@ -125,7 +126,7 @@ class Packer {
     Status mark_all();
     std::unique_lock<std::mutex> enter();
     Nanos until_due() const;
-    Work& touch(const std::string& name);
+    Work& touch(const std::string& name, bool is_request = false);
     void start_over(const std::string& name);
     void clear_work();
     bool listen();

@@ -458,7 +458,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     if (draining_) {
         work.due = {INT64_MAX};
     } else if (!is_settled || work.releases) {
-        work.due = next_poll(work.changed_at);
+        work.due = next_poll(work.touched_at);
     } else if (stays) {
         work.due = std::max(work.committed_at + kKeepFor, next_poll(work.committed_at + kKeepFor));
     } else {
