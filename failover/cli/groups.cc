@@ -32,9 +32,10 @@ bool is_moved_file(const std::string& path) {
            version == kWriteVersionMoved;
 }
 
-// Names the first databases, and gives the reason of the first one. Requires: there is one.
+// Names the first databases, and gives the reason of the first one. "": there is none.
 std::string say_databases(const std::map<std::string, std::string>& reasons) {
     constexpr size_t kNamedMax = 10;
+    if (reasons.empty()) return "";
     std::string names;
     size_t named = 0;
     for (const auto& [name, why] : reasons) {
@@ -45,10 +46,14 @@ std::string say_databases(const std::map<std::string, std::string>& reasons) {
     return names + ": " + reasons.begin()->second;
 }
 
-Result<std::string> extract_copy(const GroupCopy& copy, const std::string& directory) {
+Result<CopyFindings> extract_copy(const GroupCopy& copy, const std::string& directory) {
     const std::string pack = directory + Layout::kPack;
     const auto names = TANIST_TRY(extract_all(linked_sqlite(), pack, directory, copy.only));
-    if (!copy.only.empty() && is_moved_file(directory + "/" + copy.only)) {
+    std::map<std::string, std::string> moved;
+    for (const std::string& name : names) {
+        if (is_moved_file(directory + "/" + name)) moved[name] = "another group had it by then";
+    }
+    if (!copy.only.empty() && !moved.empty()) {
         return refused(copy.only +
                        " had been moved to another group by then; restore it from "
                        "there, or choose an earlier time");
@@ -66,7 +71,7 @@ Result<std::string> extract_copy(const GroupCopy& copy, const std::string& direc
     TANIST_TRY(copy.only.empty() ? rename_path(directory, copy.out)
                                  : rename_to_new(directory + "/" + copy.only, copy.out));
     TANIST_TRY(sync_directory(directory_of(copy.out)));
-    if (damaged.empty()) return unchecked.empty() ? "" : say_databases(unchecked);
+    if (damaged.empty()) return CopyFindings{say_databases(unchecked), say_databases(moved)};
     return corrupt(copy.out + " was written, but integrity_check fails for:" + damaged);
 }
 
@@ -234,19 +239,19 @@ Status refuse_stale_pack(const Layout& layout) {
     return refused("the pack is behind " + say_databases(late));
 }
 
-Result<std::string> unpack_copy(GroupCopy copy,
-                                const std::function<Status(const std::string&)>& write_pack) {
+Result<CopyFindings> unpack_copy(GroupCopy copy,
+                                 const std::function<Status(const std::string&)>& write_pack) {
     while (copy.out.size() > 1 && copy.out.ends_with('/')) copy.out.pop_back();
     TANIST_TRY(refuse_taken_name(copy.out));
-    std::string unchecked;
+    CopyFindings found;
     const auto fill = [&](const std::string& directory) -> Status {
         TANIST_TRY(write_pack(directory + Layout::kPack));
         const ActingAsOwner owner(directory_of(directory));
-        unchecked = TANIST_TRY(extract_copy(copy, directory));
+        found = TANIST_TRY(extract_copy(copy, directory));
         return ok_status();
     };
     TANIST_TRY(with_unfinished_directory(copy.out, fill));
-    return unchecked;
+    return found;
 }
 
 Exit run_move(const Options& options) {

@@ -30,16 +30,20 @@ struct GroupCopy {
     std::string only;  // "": all databases
     bool check = false;
 };
+struct CopyFindings {
+    std::string unchecked;  // which databases could not be checked, and why; "": none
+    std::string moved;      // which ones are empty, because they had been moved; "": none
+};
 // `write_pack` makes a pack at the given path. `out` gets all its databases, also damaged ones,
-// or does not appear. Returns which databases could not be checked and why, or "".
-Result<std::string> unpack_copy(GroupCopy copy,
-                                const std::function<Status(const std::string&)>& write_pack);
+// or does not appear.
+Result<CopyFindings> unpack_copy(GroupCopy copy,
+                                 const std::function<Status(const std::string&)>& write_pack);
 // The same, with the result of `write_pack`.
 template <class Write>
-auto copy_group(const GroupCopy& copy, Write write_pack, std::string& unchecked)
+auto copy_group(const GroupCopy& copy, Write write_pack, CopyFindings& found)
     -> decltype(write_pack("")) {
     decltype(write_pack("")) written = Error{};
-    unchecked = TANIST_TRY(unpack_copy(copy, [&](const std::string& pack) {
+    found = TANIST_TRY(unpack_copy(copy, [&](const std::string& pack) {
         written = write_pack(pack);
         return written ? ok_status() : written.error();
     }));

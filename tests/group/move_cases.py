@@ -454,3 +454,10 @@ def a_move_does_not_put_off_the_repair_of_a_removed_wal(lab):
 @case
 def a_backup_does_not_put_off_the_repair_of_a_removed_wal(lab):
     ends_after_a_removed_wal(lab, 'backup', 'a', 'copy')
+
+
+@case
+def a_restore_of_the_old_group_names_the_emptied_file(lab):
+    create('a/x.db', 1), lab.cluster('a', archive=lab.folder + '/old', archive_every='1s'), lab.cluster('c')
+    lab.must('move', 'a/x.db', '--to', 'c'), lab.wait_archived('a')
+    assert 'x.db' in str(lab.must('restore', 'old', 'whole')['remarks'])

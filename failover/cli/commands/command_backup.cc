@@ -147,10 +147,10 @@ Exit run_backup(const Options& options) {
         return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});
     };
     const Status current = layout.is_group() ? refuse_stale_pack(layout) : ok_status();
-    std::string unchecked;
-    const Result<Backup> done =
-        layout.is_group() ? copy_group({options.out, "", !options.no_check}, copy, unchecked)
-                          : copy(options.out);
+    CopyFindings found;
+    const Result<Backup> done = layout.is_group()
+                                    ? copy_group({options.out, "", !options.no_check}, copy, found)
+                                    : copy(options.out);
     if (!done && done.error().code == Errc::invalid && find_group(layout)) {
         return invalid(layout.db +
                        " is no writable database in WAL mode; back up its "
@@ -159,7 +159,7 @@ Exit run_backup(const Options& options) {
     if (!done) return done.error();
     if (!current)
         return Error(current.error()).in(options.out + " was written, but is not complete");
-    if (!layout.is_group()) unchecked = done->unchecked;
+    const std::string& unchecked = layout.is_group() ? found.unchecked : done->unchecked;
     if (!unchecked.empty()) warning += (warning.empty() ? "" : "; also, ") + unchecked;
     const bool checked = !options.no_check && unchecked.empty();
     const std::string position = done->position ? to_string(*done->position) : "";

@@ -161,7 +161,7 @@ Result<RestorePlan> plan_dry_run(const HistoryFolder& history, const RestoreTarg
 }
 
 Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
-                              const RestoreTarget& target, std::string& unchecked) {
+                              const RestoreTarget& target, CopyFindings& found) {
     const HistoryFolder& history = span.history;
     const bool is_group = span.origin.database.ends_with(Layout::kPack) || !options.only.empty() ||
                           options.out.ends_with('/');
@@ -171,13 +171,13 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                        "; name a file to write, and no --database");
     const auto accept = [&](const std::string& path) -> Status {
         if (!is_group && span.origin.database.empty()) TANIST_TRY(refuse_pack(path));
-        return options.check ? check_integrity(path, unchecked) : ok_status();
+        return options.check ? check_integrity(path, found.unchecked) : ok_status();
     };
     const auto copy = [&](const std::string& out) {
         return restore(history, {target, out, accept});
     };
     if (!options.dry_run) {
-        return is_group ? copy_group({options.out, options.only, options.check}, copy, unchecked)
+        return is_group ? copy_group({options.out, options.only, options.check}, copy, found)
                         : copy(options.out);
     }
     if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
@@ -229,8 +229,9 @@ Exit run_restore(const Options& options) {
     if (options.list) return list_archive(archive, options.json);
     if (!options.out.empty()) TANIST_TRY(refuse_file_of_replica(options.out));
     const HistorySpan* const span = TANIST_TRY(choose_history(archive.histories, *target));
-    std::string unchecked;
-    Result<RestorePlan> plan = carry_out(options, *span, *target, unchecked);
+    CopyFindings found;
+    Result<RestorePlan> plan = carry_out(options, *span, *target, found);
+    const std::string& unchecked = found.unchecked;
     const std::string list = "tanist restore --list '" + options.target + "'";
     if (!plan && plan.error().code == Errc::not_found) {
         return refused(plan.error().message + "; choose a moment from: " + list);
@@ -254,6 +255,7 @@ Exit run_restore(const Options& options) {
             "That database began as a copy of " + original->origin.database +
             ". Unless it has replaced that one, restore from: " + original->history.where());
     }
+    if (!found.moved.empty()) plan->remarks.push_back("Empty after a move: " + found.moved);
     if (!unchecked.empty()) plan->remarks.push_back("Not checked: " + unchecked);
     print_restored(options, *span, *plan, options.check && !options.dry_run && unchecked.empty());
     if (archive.histories.size() > 1 && !options.json) {
