@@ -457,7 +457,58 @@ def a_backup_does_not_put_off_the_repair_of_a_removed_wal(lab):
 
 
 @case
+def an_interrupted_move_into_a_lost_group_names_the_way_on(lab):
+    two_groups(lab), lab.cluster('ef')
+    with waiting_move(lab) as mover:
+        mover.kill()
+    lab.kill('c', 'd'), subprocess.run(['rm', '-r', 'c'])
+    assert 'a/.group-tanist/moves' in lab.must('status', 'a')['notice']
+    os.remove('a/.group-tanist/moves'), lab.must('move', 'a/x.db', '--to', 'e'), shows('e/x.db', 1)
+
+
+@case
+def the_advice_of_an_interrupted_move_moves_no_later_database(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        mover.kill()
+    [os.remove(path) for path in glob.glob('c/x.db*')], replace('a/x.db', 9), shows('b/x.db', 9)
+    assert 'nothing was moved' in lab.tanist('move', 'a/x.db', '--to', 'c')['error']['message']
+    assert values('a/x.db') == [9] and 'interrupted' not in lab.must('status', 'a')['notice']
+
+
+@case
+def a_move_out_of_an_archive_command_warns(lab):
+    create('a/x.db', 1), lab.cluster('a', '--archive-command', 'true %p'), lab.cluster('c')
+    assert 'archive_command' in lab.must('move', 'a/x.db', '--to', 'c')['warning']
+
+
+@case
 def a_restore_of_the_old_group_names_the_emptied_file(lab):
     create('a/x.db', 1), lab.cluster('a', archive=lab.folder + '/old', archive_every='1s'), lab.cluster('c')
     lab.must('move', 'a/x.db', '--to', 'c'), lab.wait_archived('a')
     assert 'x.db' in str(lab.must('restore', 'old', 'whole')['remarks'])
+
+
+@case
+def a_move_onto_itself_does_not_advise_to_move_the_database_away(lab):
+    create('a/x.db', 1), lab.cluster('a')
+    assert 'in that group already' in lab.tanist('move', 'a/x.db', '--to', 'a')['error']['message']
+
+
+def move_as_nobody(lab, prepare):
+    if os.geteuid() != 0:
+        raise Skipped('it must change its user')
+    create('a/x.db', 1), subprocess.run(f'mkdir c; chown -R nobody: .; {prepare}', shell=True, check=True)
+    lab.cluster('a'), lab.cluster('c')
+    return lab.tanist('move', 'a/x.db', '--to', 'c')
+
+
+@case
+def a_move_leaves_a_write_protected_database_alone(lab):
+    assert 'write-protected' in move_as_nobody(lab, 'chmod 444 a/x.db')['error']['message']
+    assert glob.glob('a/x.db*') == ['a/x.db']
+
+
+@case
+def a_move_warns_if_the_new_file_is_private(lab):
+    assert 'is private' in move_as_nobody(lab, 'chgrp 50 a/x.db; chmod 664 a/x.db')['warning']

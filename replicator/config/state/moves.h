@@ -19,8 +19,9 @@ inline std::string command_for(const std::string& line) {
     const std::string to = words.substr(std::min(end + between.size(), words.size()));
     return "tanist move " + move_arguments(shell_word(words.substr(0, end)), shell_word(to));
 }
-inline std::string advice_for(const std::string& line) {
-    return "a move was interrupted; remove neither file, and run, with the files' present paths: " +
+inline std::string advice_for(const Layout& group, const std::string& line) {
+    return "a move was interrupted; if the other group is lost, remove " + group.moves() +
+           "; otherwise remove neither file, and run, with the files' present paths: " +
            command_for(line);
 }
 
@@ -53,7 +54,7 @@ inline std::string describe_interrupted_move(const Layout& group, const std::str
     if (Result<File> lock = File::open(group.move_lock(), File::Mode::read)) {
         if (const Result<bool> free = lock->try_lock(false); free && !*free) return "";
     }
-    return advice_for(*lines->begin());
+    return advice_for(group, *lines->begin());
 }
 
 }  // namespace tanist

@@ -200,17 +200,16 @@ Status Move::record(bool has_begun) const {
 Result<bool> Move::finish_interrupted() {
     TANIST_TRY(remove_database(unfinished_path(to.path)));
     const std::string old_key = TANIST_TRY(key_at(from.path));
-    for (const std::string& line : TANIST_TRY(read_moves(from.file.group))) {
-        if (new_key_in(line) == old_key) {  // it may be an old copy
-            return refused(advice_for(line) + "; if that group is gone, remove " +
-                           from.file.group.moves());
-        }
+    const NameSet begun = TANIST_TRY(read_moves(from.file.group));
+    for (const std::string& line : begun) {
+        // The file may be the old copy that an earlier move has made.
+        if (new_key_in(line) == old_key) return refused(advice_for(from.file.group, line));
         if (!line.starts_with(old_key)) continue;
         // A second move would empty the old file, and the first would seem to have happened. The
         // paths of the same move differ if a directory was renamed.
         const bool is_same = line.ends_with(move_arguments("", to.path)) ||
                              new_key_in(line) == TANIST_TRY(key_at(to.path));
-        if (!is_same) return refused(advice_for(line));
+        if (!is_same) return refused(advice_for(from.file.group, line));
         interrupted = arguments_in(line);
         return decide_interrupted(line);
     }
@@ -219,9 +218,11 @@ Result<bool> Move::finish_interrupted() {
         std::ranges::count(lines, arguments, arguments_in) != 0 && path_exists(to.path);
     if (has_left_copy) TANIST_TRY(from.await_removal(api));
     TANIST_TRY(record(false));
-    if (!has_left_copy) return false;
-    return refused(from.path + " is no longer the file of the interrupted move, so " + to.path +
-                   " stays; it may lack the last commits");
+    const std::string is_other = from.path + " is no longer the file of the interrupted move, so ";
+    if (has_left_copy) return refused(is_other + to.path + " stays; it may lack the last commits");
+    // The status has advised this command for the former file.
+    if (std::ranges::count(begun, arguments, arguments_in) == 0) return false;
+    return refused(is_other + "nothing was moved; to move the present file, run this again");
 }
 
 Result<bool> Move::decide_interrupted(const std::string& line) {
@@ -270,6 +271,9 @@ Status Move::create() {
     // Our open would join a WAL to a file that the daemon leaves alone, or make a second WAL.
     const auto late = TANIST_TRY(await_packer(api, from.file.group, from.file.name));
     if (!late.empty()) return refused("nothing was moved: " + late.begin()->second);
+    // Our open would leave a -wal and a -shm with that mode, which outlast a later chmod.
+    if (is_write_protected(from.path))
+        return refused(from.path + " is write-protected, and a move must empty it; allow writes");
     TANIST_TRY(open_old_file());
     const auto refuse_moved = [&](const PageList&) -> Status {
         if (!TANIST_TRY(view.successor())) return view.check();
@@ -387,6 +391,11 @@ Moved Move::complete(Nanos pause) {
         return to.await_archive(kStalledAfter);
     };
     const auto warning = [&]() -> std::string {
+        const auto has_command = [](const MoveSide& side) {
+            return side.control.archive(ArchiveKind::command).has_value();
+        };
+        if (has_command(from) && !has_command(to) && !to.archives())
+            return "the new group has neither an archive_command nor an archive";
         if (!from.archives()) return "";
         if (const Status archived = archive(); !archived)
             return "a restore may lack commits: " + archived.error().message;
@@ -395,7 +404,14 @@ Moved Move::complete(Nanos pause) {
                        : "a restore of the old group may still have the database: " +
                              emptied.error().message;
     };
-    return {pause, from.ack, to.ack, warning()};
+    Moved moved{pause, from.ack, to.ack, warning()};
+    const Result<FileStat> before = stat_path(from.path), after = stat_path(to.path);
+    if (before && after && before->group != after->group && (before->mode & 0066) != 0 &&
+        (after->mode & 0066) == 0) {
+        moved.warning += (moved.warning.empty() ? "" : "; also, ") + to.path +
+                         " is private, because it could not get the old file's Unix group";
+    }
+    return moved;
 }
 
 }  // namespace
@@ -403,6 +419,8 @@ Moved Move::complete(Nanos pause) {
 Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const GroupFile& to,
                             const std::atomic<bool>& cancelled) {
     TANIST_TRY(check_name(to.name));
+    if (from.group.path_of(from.name) == to.group.path_of(to.name))
+        return invalid(from.name + " is in that group already; name another one with --to");
     Move move{api, {from, &cancelled}, {to, &cancelled}};
     if (const Status opened = move.open(); !opened) return move.unless_interrupted(opened.error());
     // Two moves would share the unfinished file, or make two databases of one.

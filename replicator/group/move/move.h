@@ -16,7 +16,7 @@ struct Moved {
     Nanos pause;  // neither file took writes
     std::string ack_before;
     std::string ack;
-    std::string warning;  // why the database is no longer archived; "": it is, or never was
+    std::string warning;  // what the database has lost, such as its archive; "": nothing
 };
 Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const GroupFile& to,
                             const std::atomic<bool>& cancelled);
