@@ -239,7 +239,10 @@ bool Packer::listen() {
             work.overwritten = stamp && *stamp != ledger_.get(change.name).place.stamp;
         }
         if (work.reported_since.ns == 0) work.reported_since = work.changed_at;
-        if (change.is_of_name) arrivals_.insert(change.name);
+        if (change.is_of_name) {
+            arrivals_.insert(change.name);
+            work.absent_since = {};
+        }
         if (!work.has_commits && !change.is_of_name && !change.bypasses_sqlite && !work.overwritten)
             work.has_commits = ledger_.files().contains(change.name);
     }

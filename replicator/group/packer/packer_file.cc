@@ -152,6 +152,7 @@ Status Packer::advance(const std::string& name, Work& work) {
     if (!work.job) {
         const Status viewed = refresh(name, work);
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
+        work.absent_since = {};
         TANIST_TRY(viewed);
         TANIST_TRY(begin_job(name, work));
         if (!work.job || work.job->is_long()) return ok_status();
@@ -477,7 +478,7 @@ void Packer::drop_job(Work& work) {
 // A deleted file may have been copied first. Its commits must not leave the pack before they
 // return, unless the copy needs their room. Returns an unfinished new file that may be that copy.
 const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
-    const Instant deletion = deleted.changed_at + kAbsentFor;
+    const Instant deletion = deleted.absent_since + kAbsentFor;
     for (const std::string& name : unfinished_) {
         const auto work = work_.find(name);
         if (work == work_.end() || &work->second == &deleted || work->second.refusal.pages != 0)
@@ -492,6 +493,7 @@ const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
 
 Status Packer::forget(const std::string& name, Work& work) {
     drop_job(work);
+    if (work.absent_since.ns == 0) work.absent_since = work.changed_at;
     if (is_running(work.saving)) {  // its destructor would wait
         work.due = boot_now() + kSavePoll;
         return ok_status();
@@ -506,7 +508,7 @@ Status Packer::forget(const std::string& name, Work& work) {
             return Error{Errc::busy, name + " is deleted, and stays on the replicas because " +
                                          *copy + " may be its copy; mend or remove that file"};
         }
-        if (examined_until_ - work.changed_at < (draining_ ? 0ns : kAbsentFor) ||
+        if (examined_until_ - work.absent_since < (draining_ ? 0ns : kAbsentFor) ||
             !backlog_.empty() || copy != nullptr) {
             work.due = boot_now() + (draining_ ? 1ms : kAbsentFor);
             return ok_status();
@@ -514,8 +516,8 @@ Status Packer::forget(const std::string& name, Work& work) {
         // A file that has left the patterns must not hold the group up.
         if (ledger_.get(name).marked && !find_group(Layout(layout_.path_of(name))) &&
             !set_mark(name, work.view, false)) {
-            work.due = next_poll(work.changed_at);  // a reader may have it locked for a moment
-            if (!draining_ && boot_now() - work.changed_at < kReportAfter) return ok_status();
+            work.due = next_poll(work.absent_since);  // a reader may have it locked for a moment
+            if (!draining_ && boot_now() - work.absent_since < kReportAfter) return ok_status();
             note(NoteLevel::warning, "a dropped database stays read-only", {{"name", name}});
         }
         TANIST_TRY(pack_->remove(name));
