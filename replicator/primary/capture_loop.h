@@ -122,8 +122,8 @@ class CaptureLoop {
     Status attach(SqliteHandle::Options open);
     void detach();
     Use come_to_rest(bool somebody_waits);
-    Use release(bool program_closes);
-    bool leave_stale_wal();  // true: the file was restored
+    Use release(bool program_closes, bool stays);  // `stays`: only empties the WAL
+    bool leave_stale_wal();                        // true: the file was restored
     Use drop_wal();
     Result<bool> remove_wal();
     bool has_connections();
@@ -205,6 +205,8 @@ class CaptureLoop {
     Instant unsettled_since_;   // zero: the engine waits for no such file
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has or just had the database open
+    Instant seen_alone_;
+    Instant only_visited_since_;  // since then, no program has kept the database open for long
     FileUse file_use_;
     FullDiskPause poll_pause_;
     int readers_waiting_ = 0;

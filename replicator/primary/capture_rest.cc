@@ -206,14 +206,20 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
         return Use::others;
     }
     if (alone_since_.ns == 0) alone_since_ = now;
-    const Instant left = std::max(alone_since_, Instant{view_.last_commit_ns.load()});
-    if (!somebody_waits && now - left < kMayComeBack) return Use::unknown;
+    if (now - std::exchange(seen_alone_, now) >= kMayComeBack) only_visited_since_ = now;
+    const auto has_lasted = [&](Instant since) {
+        return now - std::max(since, Instant{view_.last_commit_ns.load()}) >= kMayComeBack;
+    };
+    // Readers that come and go put off the close. Without the engine they would leave no WAL.
+    const bool stays = !somebody_waits && !has_lasted(alone_since_);
+    if (stays && (!has_lasted(only_visited_since_) || is_missing_or_empty(wal_.path())))
+        return Use::unknown;
     if (is_asked_for() || !problem_.empty()) return Use::unknown;
-    if (now < rest_not_before_ && capturer_->is_clean()) return Use::unknown;
+    if (now < rest_not_before_ && (stays || capturer_->is_clean())) return Use::unknown;
     rest_not_before_ = now + kRestAgainAfter;
     // A program that opens the database from now on waits until this is settled.
     control_->at_rest.store(1, std::memory_order_seq_cst);
-    const Use found = needs_engine() ? Use::others : release(somebody_waits);
+    const Use found = needs_engine() ? Use::others : release(somebody_waits, stays);
     if (found == Use::none) {
         caught_up_.store(true);
         rest_not_before_ = {};
@@ -244,12 +250,12 @@ void CaptureLoop::publish_attached() {
 }
 
 // Unknown: for example, a program or another thread here has just opened the database.
-CaptureLoop::Use CaptureLoop::release(bool program_closes) {
+CaptureLoop::Use CaptureLoop::release(bool program_closes, bool stays) {
     const EngineWritesBack shown(control_);
     const FileChange change = capturer_->check_file(program_closes);
     if (change == FileChange::restored) return drop_wal();
     auto stop = capturer_->close_cleanly(program_closes);
-    if (!stop || !*stop) return Use::unknown;
+    if (!stop || !*stop || stays) return Use::unknown;
     if (file_use_.readers.load() != 0)
         return boot_now() - read_since_ < kLongRead ? Use::unknown : Use::others;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);

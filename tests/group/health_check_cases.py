@@ -1,0 +1,43 @@
+"""A program without the extension uses a database ten times a second."""
+import shutil
+
+from groups import *
+from sync_cases import A, B, set_up
+
+
+def repeat(lab, sql, reopens):
+    program = lab.spawn([sys.executable, '-c', f"""if 1:
+        import contextlib, sqlite3, time
+        db = None
+        while not time.sleep(0.1):
+            with contextlib.suppress(sqlite3.Error):
+                (db := db or sqlite3.connect('file:{A}?mode=rw', uri=True, isolation_level=None)).execute({sql!r}).fetchall()
+            db = db.close() if db and {reopens} else db
+            print(flush=True)"""], 'repeat.log', stdout=subprocess.PIPE)
+    program.stdout.readline()
+
+
+def commit_beside_health_check(lab):
+    create(A, 1), set_up(lab), repeat(lab, 'SELECT * FROM t', reopens=True)
+    run(A, 'INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(randomblob(9000))'), shows(B, 1, 2)
+    eventually(lambda: subprocess.run(['test', '-s', A + '-wal']).returncode != 0, 'the WAL is empty')
+
+
+@case
+def a_health_check_keeps_no_commit_out_of_the_file(lab):
+    commit_beside_health_check(lab), shutil.copy(A, 'copy.db')
+    assert values('copy.db') == [1, 2]
+
+
+@case
+def a_health_check_joins_no_wal_to_a_restored_file(lab):
+    create('backup.db', 7), add_tables('backup.db', 5), commit_beside_health_check(lab)
+    os.rename(A, 'old.db'), eventually(lambda: 'moved, replaced or deleted' in open('a.log').read())
+    os.rename('backup.db', A), shows(B, 7), become_equal('a', 'b')
+    assert values('old.db') == [1, 2]
+
+
+@case
+def a_program_that_writes_a_renamed_file_holds_up_no_deletion_and_no_backup(lab):
+    create(A), create('a/y.db'), lab.cluster(), repeat(lab, 'INSERT INTO t VALUES(1)', reopens=False)
+    os.rename(A, A + '.old'), eventually(lambda: not os.path.exists(B)), lab.must('backup', 'a', 'copy')
