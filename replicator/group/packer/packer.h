@@ -71,6 +71,8 @@ class Packer {
     Status close_gate(Nanos patience);
 
   private:
+    static constexpr Nanos kReportAfter = 1s;  // a failure that lasts is a problem
+
     // Each queue has its own time in a round, so thousands of files in one hold up no other.
     enum class Queue {
         awaited,   // a process has asked for the file
@@ -187,6 +189,8 @@ class Packer {
     Status forget(const std::string& name, Work& work);
     void wait_for_disk(const std::string& name, Work& work, Instant since);
     void retry(const std::string& name, Work& work, const Error& error);
+    // packer_gate.cc
+    static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);
     Status set_mark(const std::string& name, FileView& view, bool marked);
 

@@ -19,7 +19,6 @@ constexpr Nanos kPinAfter = 20ms;
 constexpr Nanos kRecoverAfter = 200ms;
 constexpr Nanos kConnectAfter = 1s;
 constexpr Nanos kKeepFor = 300ms;
-constexpr Nanos kReportAfter = 1s;
 constexpr Nanos kAfterDamageLeast = 500ms;
 constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kSavePoll = 10ms;
@@ -89,12 +88,6 @@ Result<bool> is_beside_former_wal(const std::string& path, const FilePlace& know
     TANIST_TRY(opened.read_at(0, bytes));
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header && header->salt == known.wal.salt;
-}
-
-// Only a daemon sets the mark. If this node has not, the file is a copy of a replica's.
-Result<bool> has_foreign_mark(FileView& view, const KnownFile& known) {
-    if (known.tag == 0 || known.marked) return false;
-    return TANIST_TRY(view.is_marked()) && !TANIST_TRY(view.successor());
 }
 
 void report_former_wal(Control& control, const std::string& name) {
@@ -562,39 +555,6 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     ledger_.set_problem(name, error);
     work.asked.clear();
     work.covered.clear();
-}
-
-// Each program locks a file for a moment when it opens or closes it, and that causes a round, too.
-void Packer::report_unmarked(Error why) {
-    if (!unmarked_since_) unmarked_since_ = boot_now();
-    if (boot_now() - *unmarked_since_ < kReportAfter) return;
-    if (why.code == Errc::busy) why.message += "; end the program that uses it: fuser names it";
-    ledger_.set_problem(".", std::move(why).in("a database may lack its read-only mark"));
-}
-
-Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
-    if (behind_.contains(name)) return ok_status();
-    KnownFile known = ledger_.get(name);
-    const std::string path = layout_.path_of(name);
-    if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
-    if (!ledger_.refuse_if_served(name) || is_write_protected(path)) return ok_status();
-    view.reader().end_step();
-    Status viewed = view.refresh();
-    if (!viewed && (marked || known.marked)) viewed = view.hold();
-    if (!viewed) {
-        const Errc code = viewed.error().code;
-        const bool is_database =
-            code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
-        return is_database && check_name(name) ? viewed : ok_status();
-    }
-    if (!marked && TANIST_TRY(has_foreign_mark(view, known))) overwritten_.insert(name);
-    const bool is_marked = TANIST_TRY(view.is_marked());
-    if (is_marked != marked && !TANIST_TRY(view.successor()))
-        TANIST_TRY(view.set_mark(marked, known.place));
-    if (!draining_) view.release();
-    known.marked = marked;
-    ledger_.set(name, known);
-    return ok_status();
 }
 
 }  // namespace tanist

@@ -151,4 +151,47 @@ Status Packer::close_gate(Nanos patience) {
     return ok_status();
 }
 
+// Only a daemon sets the mark. If this node has not, the file is a copy of a replica's.
+Result<bool> Packer::has_foreign_mark(FileView& view, const KnownFile& known) {
+    if (known.tag == 0 || known.marked) return false;
+    return TANIST_TRY(view.is_marked()) && !TANIST_TRY(view.successor());
+}
+
+// Each program locks a file for a moment when it opens or closes it, and that causes a round, too.
+void Packer::report_unmarked(Error why) {
+    if (!unmarked_since_) unmarked_since_ = boot_now();
+    if (boot_now() - *unmarked_since_ < kReportAfter) return;
+    if (why.code == Errc::busy) why.message += "; end the program that uses it: fuser names it";
+    ledger_.set_problem(".", std::move(why).in("a database may lack its read-only mark"));
+}
+
+Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
+    if (behind_.contains(name)) return ok_status();
+    KnownFile known = ledger_.get(name);
+    const std::string path = layout_.path_of(name);
+    if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
+    if (!ledger_.refuse_if_served(name)) return ok_status();
+    // A mode stops no program that has opened the file before.
+    if (is_write_protected(path) &&
+        !(view.is_kept() ? view.has_other_users() : is_being_written(path)))
+        return ok_status();
+    view.reader().end_step();
+    Status viewed = view.refresh();
+    if (!viewed && (marked || known.marked)) viewed = view.hold();
+    if (!viewed) {
+        const Errc code = viewed.error().code;
+        const bool is_database =
+            code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
+        return is_database && check_name(name) ? viewed : ok_status();
+    }
+    if (!marked && TANIST_TRY(has_foreign_mark(view, known))) overwritten_.insert(name);
+    const bool is_marked = TANIST_TRY(view.is_marked());
+    if (is_marked != marked && !TANIST_TRY(view.successor()))
+        TANIST_TRY(view.set_mark(marked, known.place));
+    if (!draining_) view.release();
+    known.marked = marked;
+    ledger_.set(name, known);
+    return ok_status();
+}
+
 }  // namespace tanist
