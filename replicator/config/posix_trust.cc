@@ -77,7 +77,10 @@ Result<Bytes> read_secret_file(const std::string& path, uint64_t bytes_max) {
 Status check_trusted_directory(const std::string& path) {
     const Result<File> opened = File::open_directory(path);
     if (!opened) return opened.error().code == Errc::not_found ? ok_status() : opened.error();
-    if (const auto found = opened->stat(); found && is_pods_volume(*found)) keep_private(*opened);
+    // Outside a pod, such a directory is shared on purpose, and may have any other files.
+    const auto found = opened->stat();
+    if (found && is_pods_volume(*found) && from_environment("KUBERNETES_SERVICE_HOST"))
+        keep_private(*opened);
     return opened->check_trusted();
 }
 
