@@ -58,8 +58,6 @@ Status remove_wal_of(const std::string& path);
 bool is_being_written(const std::string& path);
 bool is_hot(const std::string& path);  // a WAL or journal that SQLite would play into its database
 bool is_write_protected(const std::string& path);  // by its mode, or by chattr +i
-void let_owner_write(const std::string& path);
-Status copy_permissions(const std::string& from, const File& to);
 Status sync_file_system(const std::string& path);
 // Raises the limit of open files as far as the system allows, and returns it.
 uint64_t allow_many_descriptors();

@@ -215,6 +215,7 @@ Result<bool> FileCopy::refresh(FileView& view) {
     Status viewed = view.refresh();
     if (viewed && is_write_protected(path_)) {
         let_owner_write(path_);
+        let_owner_write_wal(path_);
         viewed = view.refresh();
     }
     if (!viewed) viewed = view.hold();

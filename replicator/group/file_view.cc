@@ -72,6 +72,7 @@ Status FileView::open_files(uint64_t inode) {
     TANIST_TRY(open_once(file_, path_, File::Mode::read));
     const Result<FileStat> opened = file_.stat();
     if (!opened || opened->inode != inode) return changed();
+    if (!open_once(index_, path_ + "-shm", File::Mode::write)) let_owner_write_wal(path_);
     TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
     if (!index_.is_open()) return ok_status();
     // With relatime, the first read after each commit would change the WAL's inode.

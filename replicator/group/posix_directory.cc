@@ -138,17 +138,6 @@ bool is_write_protected(const std::string& path) {
            !path_exists(path + "-wal");
 }
 
-void let_owner_write(const std::string& path) {
-    if (const auto found = stat_path(path)) ::chmod(path.c_str(), found->mode | S_IWUSR);
-}
-
-Status copy_permissions(const std::string& from, const File& to) {
-    const FileStat model = TANIST_TRY(stat_path(from));
-    if (::fchown(to.fd(), static_cast<uid_t>(-1), model.group) != 0)
-        return ok_status();  // it stays private
-    return ::fchmod(to.fd(), model.mode & 0666) == 0 ? ok_status() : system_error(to.path());
-}
-
 Status sync_file_system(const std::string& path) {
     const RunningSync running(path);
     const File file = TANIST_TRY(File::open_unchecked(path, File::Mode::read));

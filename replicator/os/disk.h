@@ -42,6 +42,15 @@ bool set_attribute(int fd, const char* name, const std::string& value);
 void set_attribute(const std::string& path, const char* name, const std::string& value);
 Result<std::string> read_attribute(const std::string& path, const char* name);
 
+// True if the file's mode gives its owner no right to write. Root ignores that.
+bool is_read_only_by_mode(const std::string& path);
+void let_owner_write(const std::string& path);
+// SQLite gives a new -wal and -shm the database's mode. A read-only connection cannot remove them,
+// so they would refuse writes even after a chmod of the database.
+void let_owner_write_wal(const std::string& db);
+// If `to` cannot get the Unix group of `from`, its own group gets only the rights of all others.
+Status copy_permissions(const std::string& from, const File& to);
+
 // True if any process, including this one, has the file open for writing. False also if the file
 // system cannot tell.
 bool is_open_for_writing(int read_only_fd);

@@ -152,6 +152,32 @@ Result<std::string> volume_of(const std::string& directory) {
     return "@" + std::to_string(std::bit_cast<uint64_t>(facts.f_fsid));
 }
 
+bool is_read_only_by_mode(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    return found && (found->mode & S_IWUSR) == 0;
+}
+
+void let_owner_write(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    if (found && (found->mode & S_IWUSR) == 0 && link_target(path).empty())
+        ::chmod(path.c_str(), found->mode | S_IWUSR);
+}
+
+void let_owner_write_wal(const std::string& db) {
+    for (const char* suffix : {"-wal", "-shm"}) let_owner_write(db + suffix);
+}
+
+Status copy_permissions(const std::string& from, const File& to) {
+    const FileStat model = TANIST_TRY(stat_path(from));
+    uint32_t mode = model.mode & 0666;
+    if (::fchown(to.fd(), static_cast<uid_t>(-1), model.group) != 0) {
+        const uint32_t for_all = mode & mode >> 3 & S_IRWXO;
+        mode = (mode & S_IRWXU) | for_all << 3 | for_all;
+    }
+    if (::fchmod(to.fd(), mode) == 0) return ok_status();
+    return Error{Errc::io, "cannot set the mode of " + to.path(), errno};
+}
+
 void overwrite_in_place(const File& empty) {
     int flags = 0;
     if (!is_on_btrfs(empty) || ::ioctl(empty.fd(), FS_IOC_GETFLAGS, &flags) != 0) return;

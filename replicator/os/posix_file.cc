@@ -381,9 +381,11 @@ Status make_directory(const std::string& path) {
     struct stat got {};
     const auto is_there = [&] { return ::stat(path.c_str(), &got) == 0 && S_ISDIR(got.st_mode); };
     if (is_there()) return ok_status();
-    if (::mkdir(path.c_str(), 0700) == 0) return sync_directory(directory_of(path));
-    const int reason = errno;
-    return is_there() ? ok_status() : os_error("make the directory", path, reason);
+    const int reason = ::mkdir(path.c_str(), 0700) == 0 ? 0 : errno;
+    if (!is_there()) return os_error("make the directory", path, reason == 0 ? errno : reason);
+    if (reason != 0) return ok_status();
+    if ((got.st_mode & S_IRWXU) != S_IRWXU) ::chmod(path.c_str(), 0700);  // an application's umask
+    return sync_directory(directory_of(path));
 }
 
 Status sync_directory(const std::string& path) {

@@ -6,6 +6,7 @@
 #include "replicator/base/text/printable.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 #include "replicator/os/running_sync.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/sqlite/database_header.h"
@@ -156,6 +157,11 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     // This open would fail anyway, but SQLite would delete the WAL and its commits first.
     if (!options.switch_to_wal && is_missing_or_empty(path) && !is_missing_or_empty(path + "-wal"))
         return invalid(path + " was emptied while its WAL was in use; end its programs");
+    // SQLite would fall back to a read-only connection, which outlasts a chmod.
+    const bool is_protected = is_read_only_by_mode(path);
+    if (is_protected && !options.leaves_wal_as_found && acting_user() != 0 &&
+        !path_exists(path + "-shm"))
+        return Error{Errc::io, path + " is read-only; run: chmod u+w " + shell_word(path)};
     const bool finds_wal = options.leaves_wal_as_found && TANIST_TRY(is_there(path + "-wal"));
     std::unique_ptr<SqliteHandle> handle(new SqliteHandle);
     handle->api_ = &api;
@@ -166,6 +172,7 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
     const Status entered = handle->enter_wal_mode(options);
+    if (is_protected) let_owner_write_wal(path);
     // A file may look damaged only through another file's WAL. A checkpoint would make that true.
     const bool looks_damaged = !entered && entered.error().code == Errc::corrupt;
     if (!options.checkpoints_at_close || finds_wal || looks_damaged)

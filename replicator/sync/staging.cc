@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <filesystem>
 
 #include "replicator/os/disk.h"
 #include "replicator/os/random.h"
@@ -304,10 +303,7 @@ Status Staging::copy_pages(File& copy, uint32_t db_pages) const {
 Status Staging::give_permissions(const std::string& path) const {
     const Result<FileStat> replaced = stat_path(db_path_);
     if (!replaced || replaced->bytes == 0) return make_private(path);
-    std::error_code failed;
-    std::filesystem::permissions(path, std::filesystem::perms(replaced->mode & 0777), failed);
-    if (failed) return Error{Errc::io, path + ": " + failed.message()};
-    return ok_status();
+    return copy_permissions(db_path_, TANIST_TRY(File::open_unchecked(path, File::Mode::read)));
 }
 
 Status Staging::remove() {

@@ -510,5 +510,5 @@ def a_move_leaves_a_write_protected_database_alone(lab):
 
 
 @case
-def a_move_warns_if_the_new_file_is_private(lab):
-    assert 'is private' in move_as_nobody(lab, 'chgrp 50 a/x.db; chmod 664 a/x.db')['warning']
+def a_move_warns_if_the_new_file_has_another_mode(lab):
+    assert 'another mode' in move_as_nobody(lab, 'chgrp 50 a/x.db; chmod 664 a/x.db')['warning']

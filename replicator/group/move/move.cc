@@ -406,10 +406,10 @@ Moved Move::complete(Nanos pause) {
     };
     Moved moved{pause, from.ack, to.ack, warning()};
     const Result<FileStat> before = stat_path(from.path), after = stat_path(to.path);
-    if (before && after && before->group != after->group && (before->mode & 0066) != 0 &&
-        (after->mode & 0066) == 0) {
+    if (before && after && before->group != after->group &&
+        (before->mode & 0066) != (after->mode & 0066)) {
         moved.warning += (moved.warning.empty() ? "" : "; also, ") + to.path +
-                         " is private, because it could not get the old file's Unix group";
+                         " has another mode, because it could not get the old file's Unix group";
     }
     return moved;
 }

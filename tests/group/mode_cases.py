@@ -1,0 +1,101 @@
+"""The daemons and tools are not root, and the files have modes of their owner's choice."""
+from groups import *
+from sync_cases import A, B, set_up, start
+
+NOBODY, SECOND_GROUP = 65534, 4242
+
+
+def case_of_nobody(test):
+    """The case runs in a child that has given up root."""
+    def in_child(lab):
+        if os.geteuid() != 0:
+            raise Skipped('it must change its user')
+        subprocess.run(f'mkdir build; cp {lab.build}/tanist* build; chown -R {NOBODY}:{NOBODY} .', shell=True, check=True)
+        if (child := os.fork()) == 0:
+            os.setgroups([SECOND_GROUP]), os.setgid(NOBODY), os.setuid(NOBODY)
+            lab.build, code = lab.folder + '/build', 1
+            try:
+                code = test(lab) or 0
+            except Exception:
+                sys.excepthook(*sys.exc_info())
+            finally:
+                [process.kill() for process in lab.processes], os._exit(code)
+        assert os.waitpid(child, 0)[1] == 0
+    in_child.__name__ = test.__name__
+    return case(in_child)
+
+
+def mode(path):
+    return os.stat(path).st_mode & 0o7777
+
+
+def archive_tenant(lab):
+    create(A, 1), create('a/y.db'), lab.cluster(), os.chmod(A, 0o444), lab.streams('a')
+
+
+def takes_writes_again():
+    os.chmod(A, 0o644), run(A, 'INSERT INTO t VALUES(9)')
+
+
+@case_of_nobody
+def a_fence_stops_an_open_writer_of_a_write_protected_file(lab):
+    create(A, 1), lab.cluster(), insert(db := stock(A).thing, 2), shows(B, 1, 2), os.chmod(A, 0o444)
+    lab.must('fence', 'a')
+    assert failure(db, 'INSERT INTO t VALUES(3)')
+    lab.must('unfence', 'a'), db.close(), takes_writes_again(), shows(B, 1, 2, 9)
+
+
+@case_of_nobody
+def a_reader_of_a_write_protected_file_stops_no_switchover(lab):
+    archive_tenant(lab), values(A), lab.must('switchover', 'a')
+    run(B, 'INSERT INTO t VALUES(2)'), shows(A, 1, 2), lab.must('switchover', 'b')
+
+
+@case_of_nobody
+def a_daemon_leaves_no_read_only_index(lab):
+    create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-shm')), os.chmod(A, 0o444)
+    eventually(lambda: 'held up' in open('a.log').read()), takes_writes_again(), shows(B, 1, 9)
+
+
+@case_of_nobody
+def a_backup_leaves_no_read_only_index(lab):
+    archive_tenant(lab), lab.must('backup', A, 'copy.db'), takes_writes_again()
+
+
+@case_of_nobody
+def doctor_and_init_leave_no_read_only_index(lab):
+    create(A, 1), os.chmod(A, 0o444), lab.tanist('init', A), lab.tanist('doctor', A), takes_writes_again()
+
+
+@case_of_nobody
+def a_replica_keeps_its_unix_group_if_a_sync_replaces_its_file(lab):
+    create(A, 1), set_up(lab), os.chown(B, -1, SECOND_GROUP), os.chmod(B, 0o640), lab.must('pause', A), lab.stop('a')
+    run(A, 'PRAGMA journal_mode=delete; PRAGMA page_size=8192; VACUUM; PRAGMA journal_mode=wal; INSERT INTO t VALUES(2)')
+    start(lab, 'a'), shows(B, 1, 2)
+    assert (os.stat(B).st_gid, mode(B)) == (SECOND_GROUP, 0o640)
+
+
+@case_of_nobody
+def the_umask_of_a_program_spoils_no_directory(lab):
+    create(A, 1), os.umask(0o177)
+    assert why_not_opened(lab, f'file:{A}?vfs=tanist&replicas={lab.endpoint("b")}') is None
+
+
+def share(directory):
+    os.makedirs(directory + '/static'), pathlib.Path(directory + '/static/logo').touch()
+    os.chmod(directory + '/static/logo', 0o664), os.chmod(directory, 0o2775)
+
+
+@case
+def no_command_takes_a_shared_directory_from_its_group(lab):
+    share('a'), create(A, 1), os.environ.pop('KUBERNETES_SERVICE_HOST', None)
+    assert 'chmod' in str(lab.tanist('restore', '--list', 'a')) and 'chmod' in str(lab.tanist('init', 'a'))
+    assert (mode('a'), mode('a/static/logo')) == (0o2775, 0o664)
+
+
+@case
+def a_pod_takes_its_volume_back_from_its_group(lab):
+    share('a'), create(A, 1)
+    with unittest.mock.patch.dict(os.environ, KUBERNETES_SERVICE_HOST='api'):
+        lab.cluster(), shows(B, 1)
+    assert mode('a') == 0o700
