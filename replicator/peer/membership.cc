@@ -62,7 +62,8 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
 }
 
 // A stopped primary must be elected again, without the removed voter. A running one needs an
-// election to take that vote away, and with keys it no longer hears that voter.
+// election to take that vote away, and with keys it no longer hears that voter. So a silent member
+// must go first.
 Status check_rest_elects(const Layout& layout, const MemberList& rest, const Member& removed,
                          const NodeKey& self, bool runs) {
     const Result<failover::Config> config = config_of(rest);
@@ -72,6 +73,7 @@ Status check_rest_elects(const Layout& layout, const MemberList& rest, const Mem
     asked.push_back(removed);
     const std::vector<PolledStatus> answers = poll_status(layout, Settings{}, asked, kPollPatience);
     TANIST_TRY(check_asked(answers));
+    if (runs && std::ranges::all_of(answers, &PolledStatus::reached)) return ok_status();
     const auto can_elect = [&](std::span<const PolledStatus> present, failover::NodeSet suspects) {
         std::vector<NodeKey> voters = config->voters();
         std::erase_if(voters, [&](const NodeKey& voter) {

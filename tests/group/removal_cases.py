@@ -155,3 +155,9 @@ def a_voter_with_a_key_is_not_cut_off_while_the_election_needs_it(lab):
     lab.kill(c)
     assert 'too few voters answer' in lab.tanist('members', 'remove', a, b)['error']['message']
     lab.must('members', 'remove', a, c), eventually(lambda: voters(lab, a) == 4)
+
+
+@case
+def a_voter_with_a_key_is_removed_if_elections_need_all_and_all_answer(lab):
+    keyed_cluster(lab, 'abcd', *AUTOMATIC, max_lag_on_failover='off'), eventually(lambda: all(voters(lab, node) == 4 for node in 'abcd'))
+    lab.streams(a := lab.leader(), 3), lab.must('members', 'remove', a, 'c' if a == 'd' else 'd')
