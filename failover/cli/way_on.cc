@@ -66,6 +66,13 @@ Json way_to_stuck_node(const std::vector<Asked>& answering) {
         return way("no node takes writes, and " + node.name + " says: " + node.said.engine_problem,
                    node, "doctor", "");
     }
+    for (const Asked& node : answering) {
+        if (!node.said.leads || node.said.unconnected.empty()) continue;
+        return way(
+            node.name + " is elected, and does not reach " + node.said.unconnected.front() +
+                "; if that lasts, repair that link, or stop this daemon so that another is elected",
+            node, "doctor", "");
+    }
     return {};
 }
 
@@ -84,6 +91,16 @@ Json way_if_left_behind(const std::vector<Asked>& answering,
         answering.front(), "status", "");
 }
 
+// False if a node has more of the history than `best`, or has heard of more.
+bool is_longest(const Asked& best, const std::vector<Asked>& answering) {
+    return std::ranges::none_of(answering, [&](const Asked& node) {
+        const bool heard_more =
+            !node.said.whole && node.said.epoch >= best.said.epoch &&
+            std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
+        return heard_more || std::max(node.said.log_end, node.said.watermark) > best.said.log_end;
+    });
+}
+
 // "no node takes writes; start a, b"
 std::string advise_to_start(const std::vector<std::string>& missing) {
     std::string why = "no node takes writes";
@@ -94,10 +111,13 @@ std::string advise_to_start(const std::vector<std::string>& missing) {
 
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
-                const Json& authority, const Json& move, bool may_be_removed) {
+                const Json& failover, const Json& move, bool may_be_removed) {
+    const Json& authority = at(failover, "authority");
     const bool has_authority = flag(authority, "votes");
     const bool authority_elects = has_authority && flag(authority, "would_elect");
-    const size_t all = answering.size() + missing.size() + has_authority;
+    // A removed member may still be a voter.
+    const size_t all =
+        std::max(answering.size() + missing.size(), at(failover, "voters").size()) + has_authority;
     size_t data = 0;
     size_t data_needed = 0;
     std::vector<const Asked*> without_ballot;
@@ -136,15 +156,10 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     if (best.said.late)
         why += " (this ends the lag of " + best.name + "; `tanist backup` there saves that state)";
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
-    const bool is_longest = std::ranges::none_of(answering, [&](const Asked& node) {
-        const bool heard_more =
-            !node.said.whole && node.said.epoch >= best.said.epoch &&
-            std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
-        return heard_more || std::max(node.said.log_end, node.said.watermark) > best.said.log_end;
-    });
     const size_t votes = std::ranges::count_if(answering, &Asked::has_vote);
-    const bool safe = is_longest && (votes + authority_elects) * 2 > all && data >= data_needed &&
-                      best.has_vote && knows_members(best, answering) && !may_be_removed &&
+    const bool safe = is_longest(best, answering) && (votes + authority_elects) * 2 > all &&
+                      data >= data_needed && best.has_vote && knows_members(best, answering) &&
+                      !may_be_removed && !best.said.problems.contains("removed") &&
                       best.said.primary_end <= best.said.log_end.lsn;
     // Behind some NATs a node cannot reach its own address. So that address is named only if
     // nothing else explains why the voters do not elect.
@@ -207,6 +222,7 @@ Json way_of_new_member(const Layout& layout, const MemberList& keys, const Asked
     const auto answers = poll_status(layout, Settings{}, members, kPollPatience);
     if (!check_asked(answers) || std::ranges::any_of(answers, &PolledStatus::open)) return {};
     std::vector<std::string> missing;
+    std::vector<Asked> without_vote = {self};
     for (size_t i = 0; i < members.size(); ++i) {
         if (!answers[i].reached || answers[i].group != self.said.group) {
             missing.push_back(members[i].name);
@@ -215,10 +231,13 @@ Json way_of_new_member(const Layout& layout, const MemberList& keys, const Asked
                        ? way("no node takes writes, and this node has no vote yet",
                              {members[i].name, true, answers[i]}, "status", "")
                        : Json();
+        } else {
+            without_vote.push_back({members[i].name, keys.may_lead(members[i].key), answers[i]});
         }
     }
     if (missing.empty()) return {};
-    return way_without_voters(advise_to_start(missing) + ", or if all voters are lost", self);
+    return way_without_voters(advise_to_start(missing) + ", or if all voters are lost",
+                              *best_of(without_vote));
 }
 
 // Without voters only the primary dials, so only its list counts.
@@ -489,7 +508,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
             return rejoin;
     }
     answers.push_back(self.said);
-    Json chosen = choose_way(answering, missing, at(failover, "authority"), move,
+    Json chosen = choose_way(answering, missing, failover, move,
                              !self.said.votes && may_all_be_removed(keys, answers));
     if (Json longer = way_to_new_member(chosen, answering, new_members, missing);
         longer.is_object())
@@ -520,6 +539,28 @@ Json way_of_primary(const Asked& primary) {
                primary, "degrade", "");
 }
 
+// The operator may have added a replica already. It confirms nothing until it has its vote.
+Json way_to_give_vote(const Json& failover, const MemberList& keys, const Asked& primary) {
+    const auto waits = [&](const Member& member) {
+        return std::ranges::count(primary.said.sessions, member.name) != 0 &&
+               !is_voter(failover, member);
+    };
+    const auto member = std::ranges::find_if(keys.nodes, waits);
+    if (primary.said.unmet.empty() || !failover.is_object() || member == keys.nodes.end())
+        return {};
+    const std::string why = member->name + " confirms nothing until it has its vote";
+    if (flag(at(failover, "policy"), "paused"))
+        return way(why + ", and elections are paused", primary, "resume", "");
+    for (const Json& voter : at(failover, "voters")) {
+        const std::string name = text(voter, "name");
+        if (flag(voter, "self") || is_heard(failover, name) || !find_member(keys.nodes, name))
+            continue;
+        return way(why + "; start " + name + ", or if it is lost", primary, "members remove",
+                   " " + shell_word(name));
+    }
+    return {};
+}
+
 // Only the primary knows whether it takes writes.
 Json way_of_replica(const Layout& layout, const Json& status, const MemberList& keys,
                     const Asked& self) {
@@ -543,7 +584,10 @@ Json find_way_on(const Layout& layout, const Json& status) {
     self.is_last_primary = keys->author == identity->key();
     read_status(json_line(status), Epoch{}, self.said);
     self.has_vote = !self.said.votes || has_vote(at(status, "failover"), self.said);
-    if (self.said.open) return way_of_primary(self);
+    if (self.said.open) {
+        const Json vote = way_to_give_vote(at(status, "failover"), *keys, self);
+        return vote.is_object() ? vote : way_of_primary(self);
+    }
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, status, *keys, self);
     if (self.said.role == "fenced") return way_of_primary(self);

@@ -79,11 +79,14 @@ std::vector<Member> absent_replicas(const Control& control, std::vector<Member> 
     return members;
 }
 
-// This node, and the members that work with it just now.
+// This node, and the members that work with it just now. A member without a vote confirms nothing.
 std::vector<Member> running_members(const Site& site, Elections& elections) {
     const std::vector<NodeKey> silent = elections.host()->view().unanswering_voters;
     std::vector<Member> members = elections.other_members();
+    const failover::Config& config = elections.host()->list().config;
     std::erase_if(members, [&](const Member& member) {
+        if (!config.manual() && !config.votes(member.key) && !config.votes(member.old_key))
+            return true;
         if (member.witness)
             return elections.manual() || std::ranges::count(silent, member.key) != 0;
         return site.control.peer_at(member.endpoint).value_or(PeerReport{}).state !=
@@ -101,7 +104,11 @@ bool are_needed(const std::vector<Member>& missed, const std::vector<Member>& ru
     };
     const uint32_t by_ack =
         successor.ack.waits() ? replicas_needed(successor.ack, k_max(config)) : 0;
-    const uint32_t needed = std::max({by_ack, successor.needed, 1u});
+    // The successor opens only when k replicas have confirmed its first record.
+    const bool has_barrier =
+        !config.manual() && config.on_unavailable != failover::OnUnavailable::degrade;
+    const uint32_t needed =
+        std::max({by_ack, successor.needed, has_barrier ? config.sync_k : 0u, 1u});
     if (data(missed) != 0 && data(running) - 1 - data(missed) < needed) return true;
     const size_t votes = running.size() - missed.size() + (config.authority() != nullptr);
     return !config.manual() && 2 * votes <= config.members.size();
