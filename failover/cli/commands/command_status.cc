@@ -4,7 +4,7 @@
 
 #include "failover/cli/node_command.h"
 #include "failover/cli/status_screen.h"
-#include "failover/cli/way_on.h"
+#include "failover/cli/way_on/way_on.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/status/status.h"

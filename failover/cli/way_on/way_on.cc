@@ -1,9 +1,9 @@
-#include "failover/cli/way_on.h"
+#include "failover/cli/way_on/way_on.h"
 
 #include <algorithm>
 #include <cctype>
-#include <tuple>
 
+#include "failover/cli/way_on/new_member.h"
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/text/printable.h"
@@ -16,48 +16,6 @@
 
 namespace tanist {
 namespace {
-
-struct Asked {
-    std::string name;
-    bool may_lead = true;
-    PolledStatus said;
-    bool has_vote = true;
-    bool is_last_primary = false;  // by the member list of this node
-};
-
-// Paths and names come from other nodes, and an operator pastes them into a shell.
-Json way(const std::string& why, const Asked& on, const std::string& verb,
-         const std::string& rest) {
-    return {{"why", why},
-            {"on", on.name},
-            {"command", "tanist " + verb + " " + shell_word(on.said.database) + rest}};
-}
-
-// True unless another node knows a later membership change. A manual promotion checks the same.
-bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
-    return node.said.votes ||
-           std::none_of(answering.begin(), answering.end(), [&](const Asked& other) {
-               return other.said.list > node.said.list && other.said.members != node.said.members;
-           });
-}
-
-// If the last primary answers as a replica, its successor has not begun, and may fail again.
-bool has_handed_over(const Asked& node) {
-    return node.is_last_primary && !node.said.votes && node.said.role == "replica";
-}
-
-// The order is total, so every node chooses the same one.
-const Asked* best_of(const std::vector<Asked>& answering) {
-    const auto rank = [&](const Asked& node) {
-        return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
-                          knows_members(node, answering), !node.said.late, !node.said.suspect,
-                          node.has_vote, !node.said.superseded, has_handed_over(node));
-    };
-    return &*std::min_element(answering.begin(), answering.end(),
-                              [&](const auto& a, const auto& b) {
-                                  return rank(a) != rank(b) ? rank(a) > rank(b) : a.name < b.name;
-                              });
-}
 
 // An elected primary opens by itself, unless it waits for a node that has a problem.
 Json way_to_stuck_node(const std::vector<Asked>& answering) {
@@ -99,14 +57,6 @@ bool is_longest(const Asked& best, const std::vector<Asked>& answering) {
             std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
         return heard_more || std::max(node.said.log_end, node.said.watermark) > best.said.log_end;
     });
-}
-
-// "no node takes writes; start a, b"
-std::string advise_to_start(const std::vector<std::string>& missing) {
-    std::string why = "no node takes writes";
-    for (const std::string& name : missing)
-        why += (&name == &missing.front() ? "; start " : ", ") + name;
-    return why;
 }
 
 // `move`: the way on if this voter does not answer at its own address, else null.
@@ -179,65 +129,12 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
                (safe ? "" : force) + (replicas < std::max(needed, 1u) ? " --degrade" : ""));
 }
 
-bool is_voter(const Json& failover, const Member& member) {
-    return std::ranges::any_of(at(failover, "voters"),
-                               [&](const Json& voter) { return voter["name"] == member.name; });
-}
-
 // The members with data, and the witnesses that vote.
 std::vector<Member> members_to_ask(const MemberList& list, const Json& failover) {
     std::vector<Member> members = list.others({});
     std::erase_if(members,
                   [&](const Member& one) { return one.witness && !is_voter(failover, one); });
     return members;
-}
-
-// A new member gets its vote by an election. Until then it can lead only without the voters.
-Json way_without_voters(const std::string& why, const Asked& node) {
-    return way(why + "; stop the tanistd of " + node.name + ", and before its start", node,
-               "members forget-voters", "");
-}
-
-// If the voters must give commits up, a member without a vote may still have them.
-Json way_to_new_member(const Json& chosen, const std::vector<Asked>& voters,
-                       const std::vector<Asked>& new_members,
-                       const std::vector<std::string>& missing) {
-    const std::string command = text(chosen, "command");
-    if (new_members.empty() || missing.empty() ||
-        (command.find("--force") == std::string::npos && !command.starts_with("tanist restore")))
-        return {};
-    const Asked& best = *best_of(new_members);
-    if (!best.may_lead || !best.said.whole || best.said.log_end <= best_of(voters)->said.log_end)
-        return {};
-    return way_without_voters(advise_to_start(missing) +
-                                  ", or if that cannot be done, go on with " + best.name +
-                                  ", which has most of the history and no vote",
-                              best);
-}
-
-// For a replica that has no vote yet, and hears no primary.
-Json way_of_new_member(const Layout& layout, const MemberList& keys, const Asked& self) {
-    std::vector<Member> members = keys.others({});
-    std::erase_if(members, [&](const Member& member) { return member.name == self.name; });
-    const auto answers = poll_status(layout, Settings{}, members, kPollPatience);
-    if (!check_asked(answers) || std::ranges::any_of(answers, &PolledStatus::open)) return {};
-    std::vector<std::string> missing;
-    std::vector<Asked> without_vote = {self};
-    for (size_t i = 0; i < members.size(); ++i) {
-        if (!answers[i].reached || answers[i].group != self.said.group) {
-            missing.push_back(members[i].name);
-        } else if (answers[i].votes) {
-            return answers[i].leaderless
-                       ? way("no node takes writes, and this node has no vote yet",
-                             {members[i].name, true, answers[i]}, "status", "")
-                       : Json();
-        } else {
-            without_vote.push_back({members[i].name, keys.may_lead(members[i].key), answers[i]});
-        }
-    }
-    if (missing.empty()) return {};
-    return way_without_voters(advise_to_start(missing) + ", or if all voters are lost",
-                              *best_of(without_vote));
 }
 
 // Without voters only the primary dials, so only its list counts.
@@ -286,13 +183,6 @@ bool has_vote(const Json& failover, const PolledStatus& node) {
     const auto is_it = [&](const Json& voter) { return voter["key"] == node.key; };
     return !failover.is_object() || (node.votes && node.key.empty()) ||
            std::ranges::any_of(at(failover, "voters"), is_it);
-}
-
-// The voter has sent a message lately, so it runs.
-bool is_heard(const Json& failover, const std::string& name) {
-    return std::ranges::any_of(at(failover, "voters"), [&](const Json& voter) {
-        return voter["name"] == name && real(voter, "heard_seconds_ago").value_or(1e9) < 3;
-    });
 }
 
 // The cluster may have gone on without this node, in a way that it cannot follow.
@@ -537,28 +427,6 @@ Json way_of_primary(const Asked& primary) {
                    " start, add, release or wait for one, or at the risk of losing commits with "
                    "this node",
                primary, "degrade", "");
-}
-
-// The operator may have added a replica already. It confirms nothing until it has its vote.
-Json way_to_give_vote(const Json& failover, const MemberList& keys, const Asked& primary) {
-    const auto waits = [&](const Member& member) {
-        return std::ranges::count(primary.said.sessions, member.name) != 0 &&
-               !is_voter(failover, member);
-    };
-    const auto member = std::ranges::find_if(keys.nodes, waits);
-    if (primary.said.unmet.empty() || !failover.is_object() || member == keys.nodes.end())
-        return {};
-    const std::string why = member->name + " confirms nothing until it has its vote";
-    if (flag(at(failover, "policy"), "paused"))
-        return way(why + ", and elections are paused", primary, "resume", "");
-    for (const Json& voter : at(failover, "voters")) {
-        const std::string name = text(voter, "name");
-        if (flag(voter, "self") || is_heard(failover, name) || !find_member(keys.nodes, name))
-            continue;
-        return way(why + "; start " + name + ", or if it is lost", primary, "members remove",
-                   " " + shell_word(name));
-    }
-    return {};
 }
 
 // Only the primary knows whether it takes writes.
