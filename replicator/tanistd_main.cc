@@ -278,6 +278,7 @@ void say_ready(const std::string& sentence) {
 // After a failed sync of the log, a new node continues from the state on the disk.
 int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_fd) {
     options.replace = false;
+    options.check_start = ok_status;
     options.settings.listen = node->endpoints();  // with the ports chosen at the first bind
     options.settings.log_key = node->log_key();   // its file may be another one by now
     node->wait_finished(stop_fd);
@@ -308,12 +309,7 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
 // Null: HTTP is not enabled.
 Result<std::unique_ptr<HttpServer>> serve_http(const Layout& layout, const Settings& settings) {
     if (settings.http.empty()) return std::unique_ptr<HttpServer>();
-    if (!is_local_endpoint("tcp://" + settings.http) && settings.status_open != true) {
-        return Error{Errc::refused,
-                     "--http " + settings.http +
-                         " would show the status to everybody who reaches this machine; use "
-                         "127.0.0.1, or add --status-open true"};
-    }
+    TANIST_TRY(check_http(settings));
     return HttpServer::start(settings.http, [layout](const std::optional<std::string>& name) {
         Json status = status_document(layout);
         if (name && layout.is_group())
@@ -414,6 +410,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
         .replace = arguments.replace,
         .has_config = !arguments.config.empty(),
         .stands_in = arguments.engine};
+    if (!arguments.engine) options.check_start = [&] { return check_http(settings); };
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());
@@ -540,6 +537,10 @@ Result<int> serve(Arguments& arguments) {
     }
     if (!arguments.restore_only.empty()) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
+    }
+    if (node.role == Role::unknown && !arguments.engine) {  // a failed start must make no replica
+        TANIST_TRY(check_endpoints(*settings));
+        TANIST_TRY(check_http(*settings));
     }
     if (settings->archive.restore_if_missing && !arguments.engine && !arguments.witness) {
         node = TANIST_TRY(fill_empty_machine(layout, node, *settings, arguments.patterns));

@@ -16,6 +16,7 @@
 #include <string>
 #include <thread>
 
+#include "replicator/config/settings.h"
 #include "replicator/os/event.h"
 #include "replicator/status/status_history.h"
 
@@ -32,6 +33,10 @@ struct HttpConnection {
     std::string answer;  // the part not sent yet
     bool answered = false;
 };
+
+// Tries the setting `http`, so that a start can fail before it changes anything. refused: it would
+// show the status to strangers. Other errors: as HttpServer::start().
+Status check_http(const Settings& settings);
 
 class HttpServer {
   public:

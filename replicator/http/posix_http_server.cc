@@ -66,6 +66,17 @@ int port_of(const OwnedFd& socket) {
 
 }  // namespace
 
+Status check_http(const Settings& settings) {
+    if (settings.http.empty()) return ok_status();
+    if (!is_local_endpoint("tcp://" + settings.http) && settings.status_open != true) {
+        return refused("--http " + settings.http +
+                       " would show the status to everybody who reaches this machine; use "
+                       "127.0.0.1, or add --status-open true");
+    }
+    TANIST_TRY(listen_on(settings.http));
+    return ok_status();
+}
+
 HttpServer::~HttpServer() {
     stopping_.store(true);
     stop_.signal();

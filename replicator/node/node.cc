@@ -82,7 +82,8 @@ Status Node::open() {
     const bool fresh = !found && found.error().code == Errc::not_found;
     if (!found && !fresh) return std::move(found).error();
     if (found && found->role != Role::replica) TANIST_TRY(refuse_copy(layout_, *found));
-    if (fresh || found->role == Role::replica) found = set_up_replica(layout_, options_.replace);
+    if (fresh || found->role == Role::replica)
+        found = set_up_replica(layout_, fresh && options_.replace);
     if (found && found->role == Role::witness) found = set_up_witness(layout_);
     const Viewer by = options_.stands_in ? Viewer::engine : Viewer::service;
     if (found && found->role != Role::replica)
@@ -114,6 +115,9 @@ Status Node::open() {
         if (listening) listening = bind();
     }).join();
     TANIST_TRY(std::move(listening));
+    TANIST_TRY(options_.check_start());
+    if (options_.replace && role_.file().role == Role::replica)
+        TANIST_TRY(set_up_replica(layout_, true));
     const CommitPolicy& commit = options_.settings.commit;
     control_->ack_as_primary = commit.on_timeout == OnTimeout::degrade ? 0 : pack(commit.rule);
     control_->settings_read = {static_cast<uint32_t>(process_id()), options_.settings.file_hash};

@@ -2,8 +2,10 @@
 
 #include "replicator/archive/restore.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/local/write_hold.h"
+#include "replicator/wire/link.h"
 
 namespace tanist {
 namespace {
@@ -30,6 +32,15 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
 }
 
 }  // namespace
+
+// Nobody is admitted, so no primary takes this for the node.
+Status check_endpoints(const Settings& settings) {
+    const std::unique_ptr<Link> link = TANIST_TRY(Link::create());
+    const Identity nobody = TANIST_TRY(Identity::create());
+    TANIST_TRY(link->secure(nobody.curve(), {}));
+    for (const std::string& endpoint : settings.listen) TANIST_TRY(link->bind_secured(endpoint));
+    return ok_status();
+}
 
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {

@@ -7,6 +7,8 @@
 
 namespace tanist {
 
+// Tries the setting `listen`. Errors: as Link::bind().
+Status check_endpoints(const Settings& settings);
 // As set_up_replica(). A copy of a replica, and an unchanged restored file, need no `replace`.
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns);

@@ -21,6 +21,8 @@ struct NodeOptions {
     bool replace = false;    // a new replica may overwrite a database that is not a replica
     bool has_config = false;
     bool stands_in = false;  // no service: the extension or a command has started it
+    // Runs with ship.lock, before the start stores a setting or a consent.
+    std::function<Status()> check_start = ok_status;
 };
 
 struct Site {
