@@ -25,8 +25,28 @@ Status refuse_foreign_writers_in(const Layout& group) {
                    describe_foreign_writers(found.begin()->first, found.begin()->second));
 }
 
+Status refuse_follower(const Layout& layout) {
+    const NodeFile node = TANIST_TRY(find_node(layout));
+    if (node.role != Role::replica && node.role != Role::witness) return ok_status();
+    const std::string is = layout.named() + " is a " + to_string(node.role);
+    if (!node.cluster.is_zero()) return refused(is + "; run this on its primary");
+    return refused(is +
+                   " that has no primary yet; to make it a primary, stop its tanistd and remove " +
+                   layout.directory);
+}
+
+// Without its directory, a moved database would take writes that nothing replicates.
+Error take_back(const Layout& layout, const std::string& set_aside, Error error) {
+    if (!set_aside.empty() && !rename_to_new(set_aside, layout.directory))
+        error.message += "; the copied directory is " + set_aside + " now";
+    return error;
+}
+
 // Opens the database once through SQLite: proves that it is a database, and leaves it in WAL mode.
 Status prepare_database(const Options& options, const Layout& layout) {
+    TANIST_TRY(refuse_follower(layout));
+    std::string unsafe = why_file_system_is_unsafe(layout.db);
+    if (!unsafe.empty()) return invalid(unsafe);
     if (layout.is_group()) {
         TANIST_TRY(set_up_group(layout, options));
         return refuse_foreign_writers_in(layout);
@@ -125,12 +145,8 @@ Exit run_init(const Options& options) {
         set_aside = TANIST_TRY(set_copy_aside(layout));
         before = Error{Errc::not_found, "set aside"};
     }
-    if (before && before->role == Role::replica) {
-        return refused(layout.named() + " is a replica; run this on its primary");
-    }
-    std::string unsafe = why_file_system_is_unsafe(layout.db);
-    if (!unsafe.empty()) return invalid(unsafe);
-    TANIST_TRY(prepare_database(options, layout));
+    if (const Status prepared = prepare_database(options, layout); !prepared)
+        return take_back(layout, set_aside, prepared.error());
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
     if (layout.is_group() && was_replica && !mended) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
