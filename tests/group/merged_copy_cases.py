@@ -62,6 +62,12 @@ def a_refusal_lasts_if_a_stock_reader_has_written_the_old_wal_back(lab):
 
 
 @case
+def another_failed_start_leaves_the_warning_of_a_backup(lab):
+    refuse_old_wal_of_an_asynchronous_database(lab), lab.refusal('--db', A, '--listen', 'tcp://192.0.2.1:7400')
+    assert 'may lack commits' in lab.must('backup', A, 'copy.db')['warning']
+
+
+@case
 def a_refused_wal_is_named_after_a_boot(lab):
     refuse_old_wal_of_an_asynchronous_database(lab), os.remove('a/x.db-tanist/control')
     assert 'did not fit its -wal' in lab.problems('a/x.db') and 'did not fit its -wal' in str(lab.tanist('doctor', 'a/x.db'))

@@ -70,6 +70,10 @@ std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
         return "the copy may lack commits, because the -wal was removed; end all programs first";
     if (control && (*control)->problem_topic == Topic::damage)
         return "the copy may lack commits, because the last start said: " + control->problem();
+    if (!engine_lives && path_exists(node.misfit()))
+        return "the copy may lack commits, because the file did not fit its -wal; see: tanist "
+               "status " +
+               node.argument();
     if (control && static_cast<Role>((*control)->role.load()) != Role::unknown) {
         if ((*control)->notice_topic == Topic::restore) return control->notice();
         if (!may_not_fit_wal(node, *control, engine_lives)) return "";
