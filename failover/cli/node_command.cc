@@ -123,13 +123,20 @@ bool lacks_address(const Layout& layout) {
            settings->listen.empty();
 }
 
+// An operator may stop a service to keep a mistake from the replicas. An engine would ship it.
+bool has_stopped_service(const Layout& layout) {
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    return control && (*control)->rule_of_file.load() != 0 &&
+           !(*control)->rule_follows_files.load();
+}
+
 // Finds where the daemon of a database listens. Starts one for the commands that need no more.
 Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     if (!engine_lives(layout.ship_lock())) {
         const bool starts = ask.kind == Kind::fence || ask.kind == Kind::unfence ||
-                            ask.kind == Kind::verify || ask.kind == Kind::resync ||
-                            ask.kind == Kind::degrade;
+                            (ask.kind == Kind::verify && !has_stopped_service(layout)) ||
+                            ask.kind == Kind::resync || ask.kind == Kind::degrade;
         if (!starts || node.role == Role::replica || lacks_address(layout)) {
             return Error{Errc::unreachable, "no tanistd takes commands for " + ask.target +
                                                 "; start one: " + start_command(layout, node.role)};

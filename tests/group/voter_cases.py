@@ -295,7 +295,7 @@ def a_voter_that_needs_a_sync_is_not_forced(lab):
 def the_status_says_that_a_member_without_a_vote_meets_no_rule(lab):
     a, b, c = elect(lab, 'abc', 'durable:majority')
     lab.must('pause', a), lab.stop(c), lab.start('d'), lab.add(a, 'd'), shows('d/x.db')
-    eventually(lambda: 'too few replicas follow for durable:majority' in str(lab.must('status', a)['way_on']))
+    eventually(lambda: 'd confirms nothing until it has its vote' in str(lab.must('status', a)['way_on']))
     assert 'is not automatic' not in str(lab.must('status', 'd')) and 'stop its' not in str(lab.must('status', a)['way_on'])
 
 

@@ -1,0 +1,75 @@
+"""A start or a command that fails or is refused changes nothing."""
+import shutil
+import socket
+
+from groups import *
+from sync_cases import A, B, set_up, start
+
+NOWHERE = '--listen', 'tcp://192.0.2.1:7400'
+OPEN_HTTP = '--http', '0.0.0.0:9187'
+
+
+def restart(lab, *options):
+    create(A, 1), set_up(lab), lab.stop('a'), start(lab, 'a', *options)
+
+
+@case
+def a_refused_start_keeps_the_rule_of_commits(lab):
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1', TANIST_ACK_TIMEOUT='1s'):
+        restart(lab)
+    lab.kill('a', 'b'), lab.refusal('--db', A, *OPEN_HTTP)
+    assert failure(lab.connect(A), 'INSERT INTO t VALUES(2)')
+
+
+@case
+def a_start_at_a_taken_http_port_keeps_the_archive(lab):
+    restart(lab, '--archive', 'archive'), lab.wait_archived(A), lab.stop('a')
+    with socket.create_server(('127.0.0.1', 0)) as taken:
+        lab.refusal('--db', A, '--archive', 'off', '--http', f'127.0.0.1:{taken.getsockname()[1]}')
+    start(lab, 'a')
+    assert lab.must('status', A).get('archive')
+
+
+@case
+def a_failed_first_start_makes_no_replica(lab):
+    create(A, 1), os.chmod(A, 0o664)
+    for options in NOWHERE, ('--listen', lab.endpoint('a'), *OPEN_HTTP):
+        lab.refusal('--db', A, '--replace', *options), lab.refusal('--db', 'a/', '--replace', *options)
+    assert os.listdir('a') == ['x.db'] and os.stat(A).st_mode & 0o777 == 0o664
+
+
+@case
+def a_refused_second_daemon_gives_no_consent_to_replace(lab):
+    os.mkdir('b'), start(lab, 'b'), create(B, 7), lab.refusal('--db', B, '--replace', '--listen', lab.endpoint('c'))
+    create(A, 1), lab.must('init', A), lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: 'another database' in lab.problems(B))
+
+
+@case
+def init_names_the_way_back_for_a_replica_without_a_primary(lab):
+    start(lab, 'a'), lab.stop('a')
+    assert 'remove ' + lab.folder + '/a/x.db-tanist' in lab.tanist('init', A, '--create')['error']['message']
+
+
+@case
+def verify_ships_no_mistake_of_a_stopped_service(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), create('other.db', 7), shutil.copy('other.db', A)
+    assert 'start one' in lab.tanist('verify', A)['error']['message'] and values(B) == [1]
+
+
+@case
+def a_refused_init_leaves_a_moved_group_its_directory(lab):
+    create(A, 1), lab.cluster(), lab.stop('a'), subprocess.run('cp -a a c && rm -r a', shell=True)
+    assert 'error' in lab.tanist('init', 'c', '--pattern', '/srv/*.db') and failure(lab.connect('c/x.db'), 'DELETE FROM t')
+    lab.must('init', '--keep', 'c')
+
+
+@case
+def a_refused_init_changes_no_journal_mode(lab):
+    create(A, 1, journal='delete'), os.mkdir(A + '-tanist', 0o700), pathlib.Path(A + '-tanist/tanist.toml').write_text('ack = "durable:1"')
+    assert 'error' in lab.tanist('init', A) and pathlib.Path(A).read_bytes()[18] == 1
+
+
+@case
+def a_refused_init_makes_no_database_beside_a_witness(lab):
+    lab.serve('w', '--db', A, '--witness')
+    assert 'error' in lab.tanist('init', A, '--create') and not os.path.exists(A)
