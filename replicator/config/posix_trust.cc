@@ -42,6 +42,13 @@ bool is_pods_volume(const FileStat& directory) {
     return (directory.mode & (S_ISGID | S_IWGRP | S_IWOTH)) == (S_ISGID | S_IWGRP);
 }
 
+// Programs such as php-fpm and cron clear the environment. The kubelet also writes /etc/hosts.
+bool is_in_pod() {
+    if (from_environment("KUBERNETES_SERVICE_HOST")) return true;
+    const Result<Bytes> hosts = read_unchecked_file("/etc/hosts", 1u << 20);
+    return hosts && as_text(*hosts).starts_with("# Kubernetes-managed hosts file");
+}
+
 // Removes other users' permissions from our user's directory in these safe cases:
 // - Others have put nothing there yet: a file system that was just mounted.
 // - Others could only read. With that right they could lock the directory.
@@ -79,8 +86,7 @@ Status check_trusted_directory(const std::string& path) {
     if (!opened) return opened.error().code == Errc::not_found ? ok_status() : opened.error();
     // Outside a pod, such a directory is shared on purpose, and may have any other files.
     const auto found = opened->stat();
-    if (found && is_pods_volume(*found) && from_environment("KUBERNETES_SERVICE_HOST"))
-        keep_private(*opened);
+    if (found && is_pods_volume(*found) && is_in_pod()) keep_private(*opened);
     return opened->check_trusted();
 }
 

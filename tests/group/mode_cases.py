@@ -99,3 +99,12 @@ def a_pod_takes_its_volume_back_from_its_group(lab):
     with unittest.mock.patch.dict(os.environ, KUBERNETES_SERVICE_HOST='api'):
         lab.cluster(), shows(B, 1)
     assert mode('a') == 0o700
+
+
+@case
+def a_pod_is_known_without_its_environment(lab):
+    share('a'), create(A, 1), pathlib.Path('hosts').write_text('# Kubernetes-managed hosts file.\n')
+    if not MAY_MOUNT:
+        raise Skipped('it must mount a file')
+    subprocess.run(['unshare', '-m', 'env', '-i', '/bin/sh', '-c', f'mount --bind hosts /etc/hosts && {lab.build}/tanist init a'],
+                   check=True, stdout=subprocess.DEVNULL)
