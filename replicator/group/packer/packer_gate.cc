@@ -1,6 +1,7 @@
 // How the packer takes the last commits before a switchover or a fence.
 #include <algorithm>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/group/packer/packer.h"
 #include "replicator/os/clock.h"
 
@@ -172,11 +173,16 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
     if (!ledger_.refuse_if_served(name)) return ok_status();
     // A mode stops no program that has opened the file before.
-    if (is_write_protected(path) &&
-        !(view.is_kept() ? view.has_other_users() : is_being_written(path)))
+    const bool is_protected = is_write_protected(path);
+    if (is_protected && !(view.is_kept() ? view.has_other_users() : is_being_written(path)))
         return ok_status();
     view.reader().end_step();
     Status viewed = view.refresh();
+    if (is_protected && viewed && !view.is_open()) {  // only a WAL could take the mark
+        if (!marked) return ok_status();
+        return Error{Errc::io, "a program may still write " + path +
+                                   "; end it, or run: chmod u+w " + shell_word(path)};
+    }
     if (!viewed && (marked || known.marked)) viewed = view.hold();
     if (!viewed) {
         const Errc code = viewed.error().code;
