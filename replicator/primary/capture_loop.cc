@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replicator/config/node_file.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/local/write_hold.h"
@@ -511,6 +512,12 @@ void CaptureLoop::maintain() {
     maintained_ = now;
     if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
     leave_moved_file();
+    // A read-only connection outlasts a chmod, and could never write the WAL back.
+    if (capturer_ && was_read_only_ && !is_read_only_by_mode(options_.layout.db) &&
+        !keeps_open_.load() && file_use_.readers.load() == 0) {
+        control_->at_rest.store(1, std::memory_order_seq_cst);
+        detach();
+    }
     if (capturer_ && has_connections()) capturer_->check_file(true);
     SharedLock::close_deleted();
     notify_archive();

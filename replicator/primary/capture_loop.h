@@ -204,7 +204,8 @@ class CaptureLoop {
     Instant changed_at_;        // ...and when it last changed
     Instant unsettled_since_;   // zero: the engine waits for no such file
     Instant rest_not_before_;
-    Instant alone_since_;  // zero: another program has or just had the database open
+    Instant alone_since_;         // zero: another program has or just had the database open
+    bool was_read_only_ = false;  // the file's mode, when the connections were opened
     Instant seen_alone_;
     Instant only_visited_since_;  // since then, no program has kept the database open for long
     FileUse file_use_;

@@ -4,6 +4,7 @@
 
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/owner.h"
 #include "replicator/primary/capture/engine_writes.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/sqlite/database_header.h"
@@ -101,6 +102,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
         !judged || !same_file_state(*judged, left_stat_) || !is_missing_or_empty(db + "-wal");
     // The WAL may be of a former file. So if a step fails, the close must not write it back.
     open.checkpoints_at_close = false;
+    was_read_only_ = is_read_only_by_mode(db) && acting_user() != 0;
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))

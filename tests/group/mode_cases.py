@@ -2,7 +2,7 @@
 from groups import *
 from sync_cases import A, B, set_up, start
 
-NOBODY, SECOND_GROUP = 65534, 4242
+NOBODY, SECOND_GROUP, PR_SET_DUMPABLE = 65534, 4242, 4
 
 
 def case_of_nobody(test):
@@ -12,7 +12,7 @@ def case_of_nobody(test):
             raise Skipped('it must change its user')
         subprocess.run(f'mkdir build; cp {lab.build}/tanist* build; chown -R {NOBODY}:{NOBODY} .', shell=True, check=True)
         if (child := os.fork()) == 0:
-            os.setgroups([SECOND_GROUP]), os.setgid(NOBODY), os.setuid(NOBODY)
+            os.setgroups([SECOND_GROUP]), os.setgid(NOBODY), os.setuid(NOBODY), LIBC.prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)
             lab.build, code = lab.folder + '/build', 1
             try:
                 code = test(lab) or 0
@@ -55,6 +55,21 @@ def a_reader_of_a_write_protected_file_stops_no_switchover(lab):
 def a_daemon_leaves_no_read_only_index(lab):
     create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-shm')), os.chmod(A, 0o444)
     eventually(lambda: 'held up' in open('a.log').read()), takes_writes_again(), shows(B, 1, 9)
+
+
+@case_of_nobody
+def an_engine_writes_the_wal_back_when_its_file_is_writable_again(lab):
+    create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-shm')), os.chmod(A, 0o444)
+    with stock(A) as reader:
+        reader.execute('SELECT * FROM t').fetchall(), eventually(lambda: lab.folder + '/' + A + '-wal' in lab.open_files('a'))
+        takes_writes_again(), shows(B, 1, 9), lab.must('fence', A), lab.must('unfence', A)
+    eventually(lambda: not os.path.exists(A + '-wal'))
+
+
+@case_of_nobody
+def an_incomplete_fence_of_a_write_protected_file_names_the_remedy(lab):
+    create(A, 1), lab.cluster(), (db := stock(A).thing), os.chmod(A, 0o444)
+    assert 'chmod u+w' in str(lab.tanist('fence', 'a'))
 
 
 @case_of_nobody
