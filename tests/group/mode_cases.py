@@ -93,7 +93,8 @@ def a_replica_keeps_its_unix_group_if_a_sync_replaces_its_file(lab):
 @case_of_nobody
 def the_umask_of_a_program_spoils_no_directory(lab):
     create(A, 1), os.umask(0o177)
-    assert why_not_opened(lab, f'file:{A}?vfs=tanist&replicas={lab.endpoint("b")}') is None
+    subprocess.run(['sqlite3', '-bail', ':memory:', '.load build/tanist.so', f'.open file:{A}?vfs=tanist&replicas={lab.endpoint("b")}',
+                    'INSERT INTO t VALUES(2)'], check=True)
 
 
 def share(directory):

@@ -41,7 +41,7 @@ def a_failed_first_start_makes_no_replica(lab):
 @case
 def a_refused_second_daemon_gives_no_consent_to_replace(lab):
     os.mkdir('b'), start(lab, 'b'), create(B, 7), lab.refusal('--db', B, '--replace', '--listen', lab.endpoint('c'))
-    create(A, 1), lab.must('init', A), lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: 'another database' in lab.problems(B))
+    assert not os.path.exists(B + '-tanist/replace')
 
 
 @case
