@@ -100,6 +100,7 @@ class Packer {
         bool has_former_wal = false;  // that was reported, since the last job
         Instant touched_at;
         Instant changed_at;      // the same, but a repeated request is no change
+        Instant bypassed_at;     // the last write past SQLite
         Instant absent_since;    // a program may go on writing the WAL of a deleted file
         Instant pending_since;   // zero: the pack has every change that was reported
         Instant reported_since;  // as pending_since, but only events of inotify count

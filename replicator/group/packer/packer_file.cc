@@ -15,6 +15,8 @@ namespace {
 
 // A file may be absent or empty for a moment while it is replaced.
 constexpr Nanos kAbsentFor = 300ms;
+constexpr Nanos kCopySettles = 200ms;
+constexpr Nanos kCopyWaitLongest = 5s;  // a program without a journal may never pause
 constexpr Nanos kPinAfter = 20ms;
 constexpr Nanos kRecoverAfter = 200ms;
 constexpr Nanos kConnectAfter = 1s;
@@ -143,6 +145,15 @@ Status Packer::advance(const std::string& name, Work& work) {
         return ok_status();
     }
     if (!work.job) {
+        // A copy in place has no other sign of its end, and each stage would replace the replicas'
+        // file.
+        const Instant settled =
+            std::min(work.bypassed_at + kCopySettles, work.pending_since + kCopyWaitLongest);
+        if (boot_now() < settled && !work.is_awaited() && !draining_ &&
+            ledger_.get(name).tag != 0) {
+            work.due = settled;
+            return ok_status();
+        }
         const Status viewed = refresh(name, work);
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
         work.absent_since = {};
