@@ -231,6 +231,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         warn("the degrade ends with this node's role; if commits fail on " + target.name +
              ", run `tanist degrade` there");
     }
+    if (!describe_changed_file(site_.layout, Role::primary).empty())
+        warn("the file was touched or written past SQLite here, and a switchover undoes that");
     if (!said.stock_connections.empty()) warn("on " + target.name + ", " + said.stock_connections);
     for (const GroupProblem& problem : read_group_problems(site_.layout)) {
         if (!problem.name.starts_with("./")) continue;
