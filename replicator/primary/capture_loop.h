@@ -143,6 +143,7 @@ class CaptureLoop {
     bool wal_is_ours() const;
     bool wal_is_of_file();
     bool has_settled(const FileStat& found);
+    bool is_unchanged_lately(const FileStat& found);
     void leave_moved_file();
     void publish_problem(const std::string& sentence);
     bool poll();

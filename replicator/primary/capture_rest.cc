@@ -205,9 +205,10 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
         return now - std::max(since, Instant{view_.last_commit_ns.load()}) >= kMayComeBack;
     };
     // Readers that come and go put off the close. Without the engine they would leave no WAL.
-    const bool stays = !somebody_waits && !has_lasted(alone_since_);
-    if (stays && (!has_lasted(only_visited_since_) || is_missing_or_empty(wal_.path())))
-        return Use::unknown;
+    bool stays = !somebody_waits && !has_lasted(alone_since_);
+    if (stays && !has_lasted(only_visited_since_)) return Use::unknown;
+    stays = stays && !path_exists(options_.layout.changed());  // only a close logs that gap
+    if (stays && is_missing_or_empty(wal_.path())) return Use::unknown;
     if (is_asked_for() || !problem_.empty()) return Use::unknown;
     if (now < rest_not_before_ && (stays || capturer_->is_clean())) return Use::unknown;
     rest_not_before_ = now + kRestAgainAfter;
@@ -417,6 +418,12 @@ bool CaptureLoop::is_wanted() {
     if (!found || (in_use && is_empty(*found) && control_.nobody_present())) return false;
     if (in_use) {
         left_in_use_ = same_file_state(*found, left_stat_);
+        // A reader does not prove that a copy has ended. A writer has a WAL or a journal.
+        const bool may_be_copied = !left_in_use_ && !options_.layout.is_group() &&
+                                   control_.nobody_present() && is_missing_or_empty(db + "-wal") &&
+                                   !path_exists(db + "-journal");
+        if (may_be_copied && !stopping_.load() && !is_unchanged_lately(*found)) return false;
+        changed_at_ = {};
         return true;
     }
     control_->last_closes_done.store(closes);
@@ -500,14 +507,19 @@ bool CaptureLoop::has_settled(const FileStat& found) {
                         " is written without a WAL, as by a copy or with nolock=1; its changes "
                         "replicate when that program closes it");
     }
-    if (changed_at_.ns == 0 || !same_file_state(found, changed_to_)) {
-        changed_to_ = found;
-        changed_at_ = now;
-        return false;
-    }
-    if (now - changed_at_ < kFileSettles || is_open_for_writing(file_lock_.fd())) return false;
+    if (!is_unchanged_lately(found) || is_open_for_writing(file_lock_.fd())) return false;
     changed_at_ = {};
     return true;
+}
+
+// The caller must clear changed_at_ when its wait ends.
+bool CaptureLoop::is_unchanged_lately(const FileStat& found) {
+    const Instant now = boot_now();
+    if (changed_at_.ns != 0 && same_file_state(found, changed_to_))
+        return now - changed_at_ >= kFileSettles;
+    changed_to_ = found;
+    changed_at_ = now;
+    return false;
 }
 
 void CaptureLoop::leave_moved_file() {

@@ -41,3 +41,41 @@ def a_health_check_joins_no_wal_to_a_restored_file(lab):
 def a_program_that_writes_a_renamed_file_holds_up_no_deletion_and_no_backup(lab):
     create(A), create('a/y.db'), lab.cluster(), repeat(lab, 'INSERT INTO t VALUES(1)', reopens=False)
     os.rename(A, A + '.old'), eventually(lambda: not os.path.exists(B)), lab.must('backup', 'a', 'copy')
+
+
+def copy_in_place(pause):
+    """As dd conv=notrunc or rsync --inplace."""
+    with open('backup.db', 'rb') as backup, open(A, 'r+b', 0) as file:
+        while part := backup.read(1 << 18):
+            file.write(part), time.sleep(pause)
+
+
+def create_with_backup():
+    create(A), run(A, 'INSERT INTO ballast VALUES(randomblob(3000000))'), create('backup.db', 7, megabytes=2)
+
+
+def restores_beside_health_check(lab, pause):
+    create_with_backup(), set_up(lab), repeat(lab, 'SELECT * FROM t', reopens=True), copy_in_place(pause), become_equal('a', 'b')
+    eventually(lambda: 'may differ' not in str(lab.must('status', A)))
+
+
+@case
+def a_copy_in_place_beside_a_health_check_reaches_the_replica(lab):
+    restores_beside_health_check(lab, 0.05)
+
+
+@case
+def a_copy_in_place_with_long_pauses_reaches_the_replica_beside_a_health_check(lab):
+    restores_beside_health_check(lab, 0.7)
+
+
+@case
+def a_switchover_warns_of_a_write_past_sqlite(lab):
+    create(A, 1), set_up(lab), insert(db := lab.waiting(A), 2), os.utime(A), eventually(lambda: 'may differ' in str(lab.must('status', A)))
+    assert 'undoes that' in str(lab.must('switchover', A, '--dry-run'))
+
+
+@case
+def a_group_replicates_few_stages_of_a_copy_in_place(lab):
+    create_with_backup(), lab.cluster(), copy_in_place(0.03), become_equal('a', 'b')
+    assert len(removed('b')) <= 3
