@@ -80,6 +80,7 @@ struct Engine::State {
     Status start_packer(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
+    void store_settings();
     void keep_rules();
     void follow_settings_file();
     Status check_files();
@@ -260,14 +261,18 @@ Status Engine::State::open_archiver(const SqliteApi& api) {
     return ok_status();
 }
 
-// Called before writes are allowed, so that no connection commits by an older rule. Settings of an
-// application concern its own connections, so only a service's settings are stored.
+// Called before writes are allowed, so that no connection commits by an older rule.
 void Engine::State::publish_rule() {
     control->rule_of_file.store(commit_settings_hash(options.settings));
     control->rule_follows_files.store(options.leave_when_idle);
     if (options.elected) control->degraded.store(0);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     inherit_connection_rules(control, boot_now());
+}
+
+// Called when the start can no longer fail. An application's settings are not stored.
+void Engine::State::store_settings() {
+    end_archive_command(options, layout);
     const std::string before = rule_as_environment(layout);
     keep_rules();
     if (!before.empty() && before != rule_as_environment(layout)) {
@@ -377,6 +382,7 @@ Status Engine::State::run(const SqliteApi& api) {
     if (compares) show_role();
     if (layout.is_group()) TANIST_TRY(start_packer(api));
     TANIST_TRY(ship->start());
+    store_settings();
     if (archive) archive->start();
     if (archiver) archiver->start();
     if (options.holds_epoch) verifier->start(packer.get());

@@ -96,18 +96,19 @@ std::unique_ptr<ArchiveCommandLoop> archive_command_of_primary(const EngineOptio
                                                                Log& log, Control& control) {
     control.set_archive(ArchiveKind::command, {});
     const bool has_command = !options.settings.archive.command.empty();
-    // The position outlasts a service without the command, so that a later one reports the gap.
-    if (has_command && !path_exists(layout.archived())) {
+    if (has_command && !path_exists(layout.archived()))
         static_cast<void>(rename_path(layout.archived_earlier(), layout.archived()));
-    } else if (!has_command && !options.stands_in) {
-        static_cast<void>(rename_path(layout.archived(), layout.archived_earlier()));
-    }
     const bool keeps_log = options.stands_in && path_exists(layout.archived());
     if (!(has_command || keeps_log) || !options.holds_epoch) return nullptr;
     return std::make_unique<ArchiveCommandLoop>(
         ArchiveCommandLoopOptions{layout, options.settings.archive, epoch,
                                   has_command && options.host != nullptr},
         log, control);
+}
+
+void end_archive_command(const EngineOptions& options, const Layout& layout) {
+    if (options.settings.archive.command.empty() && !options.stands_in)
+        static_cast<void>(rename_path(layout.archived(), layout.archived_earlier()));
 }
 
 }  // namespace tanist

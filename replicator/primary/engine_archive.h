@@ -20,5 +20,8 @@ void capture_for_archive(CaptureLoop& capture, Nanos patience);
 std::unique_ptr<ArchiveCommandLoop> archive_command_of_primary(const EngineOptions& options,
                                                                const Layout& layout, Epoch epoch,
                                                                Log& log, Control& control);
+// If this service has no command, later engines keep no log for one. The position stays, so that a
+// later command reports the gap.
+void end_archive_command(const EngineOptions& options, const Layout& layout);
 
 }  // namespace tanist

@@ -1,9 +1,12 @@
 """A start or a command that fails or is refused changes nothing."""
 import shutil
+import signal
 import socket
 
 from groups import *
+from member_cases import way_on
 from sync_cases import A, B, set_up, start
+from voter_cases import elect
 
 NOWHERE = '--listen', 'tcp://192.0.2.1:7400'
 OPEN_HTTP = '--http', '0.0.0.0:9187'
@@ -73,3 +76,30 @@ def a_refused_init_changes_no_journal_mode(lab):
 def a_refused_init_makes_no_database_beside_a_witness(lab):
     lab.serve('w', '--db', A, '--witness')
     assert 'error' in lab.tanist('init', A, '--create') and not os.path.exists(A)
+
+
+@contextlib.contextmanager
+def exclusive_program(lab):
+    """The engine's start fails late beside it."""
+    with stock(A) as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; BEGIN EXCLUSIVE')
+        yield
+
+
+@case
+def a_start_that_fails_late_keeps_the_rule_of_commits(lab):
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1', TANIST_ACK_TIMEOUT='1s'):
+        restart(lab)
+    lab.stop('a'), lab.stop('b')
+    with exclusive_program(lab):
+        lab.refusal('--db', A)
+    assert failure(lab.connect(A), 'INSERT INTO t VALUES(2)')
+
+
+@case
+def a_start_that_fails_late_keeps_the_archive(lab):
+    restart(lab, '--archive', 'archive'), lab.wait_archived(A), lab.stop('a')
+    with exclusive_program(lab):
+        lab.refusal('--db', A, '--archive', 'off')
+    start(lab, 'a')
+    assert lab.must('status', A).get('archive')
