@@ -562,6 +562,7 @@ Status activate(sqlite3* db, DatabaseFile& file) {
                          "open this one with archive=off or an archive of its own"};
     }
     if (!file.writable || file.active) return ok_status();
+    if (file.node_role != Role::replica) TANIST_TRY(check_given(file));
     if (!file.in_group()) {
         if (file.node_role != Role::replica) TANIST_TRY(open_wal(db, file));
         return activate_files(file);

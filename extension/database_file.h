@@ -228,6 +228,9 @@ void record_given_name(const char* name);
 // a setting is wrong, or this process cannot read or trust the files.
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri);
 
+// Meets the errors of the next two functions before an open writes anything. An open that fails
+// must make no database, because the replicas would follow it.
+Status check_given(const DatabaseFile& file);
 // On a primary, enters the connection's `replicas` into the member list, if `held` lacks them.
 Status add_given_replicas(const DatabaseFile& file, const MemberList& held);
 // On a primary, stores the connection's kArchiveSettings, once. refused: they would replace the

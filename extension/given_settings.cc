@@ -30,6 +30,29 @@ std::string meant_setting(std::string_view key) {
     return name.starts_with(kPrefix) ? name.substr(kPrefix.size()) : name;
 }
 
+Status add_replicas_to(MemberList& list, const Settings& settings) {
+    for (const std::string& endpoint : settings.replicas) {
+        TANIST_TRY(check_endpoint(endpoint));
+        const Member* known = list.named(endpoint);
+        if (known != nullptr && !known->of_settings) continue;
+        TANIST_TRY(add_member(
+            list, {.endpoint = endpoint, .key = known ? known->key : NodeKey{}, .plain = true}));
+    }
+    return ok_status();
+}
+
+// The other settings may have changed since the open.
+Result<Settings> with_given_archive(const DatabaseFile& file) {
+    Settings next = TANIST_TRY(read_settings_with_rule(file.layout));
+    const std::string known = next.encrypt_at_rest_key;
+    for (const char* name : file.given_for_archive)
+        TANIST_TRY(apply_setting(next, name, setting_text(file.settings, name)));
+    const std::string& key = next.encrypt_at_rest_key;
+    if (!known.empty() && !key.empty() && key != known && !path_exists(key))
+        return refused("encrypt_at_rest_key: " + key + " does not exist; this node uses " + known);
+    return next;
+}
+
 Error misspelled(std::string_view key, const std::string& name) {
     return invalid("a URI has no " + std::string(key) + "; write " + name);
 }
@@ -177,35 +200,31 @@ void DatabaseFile::obey_engine() {
     obeyed_lag = lag;
 }
 
+Status check_given(const DatabaseFile& file) {
+    if (MemberList none; file.node_role == Role::unknown)
+        return add_replicas_to(none, file.settings);
+    const ActingAsOwner owner(file.layout.db);
+    if (!file.given_for_archive.empty()) TANIST_TRY(with_given_archive(file));
+    // The list is signed, so only the open that would make a database reads it twice.
+    if (!is_missing_or_empty(file.layout.db)) return ok_status();
+    MemberList list = TANIST_TRY(read_member_list(file.layout));
+    return add_replicas_to(list, file.settings);
+}
+
 Status add_given_replicas(const DatabaseFile& file, const MemberList& held) {
-    const auto add = [&](MemberList& list, const NodeKey&) -> Status {
-        for (const std::string& endpoint : file.settings.replicas) {
-            TANIST_TRY(check_endpoint(endpoint));
-            const Member* known = list.named(endpoint);
-            if (known != nullptr && !known->of_settings) continue;
-            TANIST_TRY(add_member(
-                list,
-                {.endpoint = endpoint, .key = known ? known->key : NodeKey{}, .plain = true}));
-        }
-        return ok_status();
-    };
     // Most connections add nothing, and take no lock.
     MemberList wanted = held;
-    TANIST_TRY(add(wanted, {}));
-    return wanted == held ? ok_status() : change_member_list(file.layout, add);
+    TANIST_TRY(add_replicas_to(wanted, file.settings));
+    if (wanted == held) return ok_status();
+    return change_member_list(file.layout, [&](MemberList& list, const NodeKey&) {
+        return add_replicas_to(list, file.settings);
+    });
 }
 
 Status keep_archive_settings(DatabaseFile& file) {
     if (file.given_for_archive.empty()) return ok_status();
     const ActingAsOwner owner(file.layout.db);
-    // The other settings may have changed since the open.
-    Settings next = TANIST_TRY(read_settings_with_rule(file.layout));
-    const std::string known = next.encrypt_at_rest_key;
-    for (const char* name : file.given_for_archive)
-        TANIST_TRY(apply_setting(next, name, setting_text(file.settings, name)));
-    const std::string& key = next.encrypt_at_rest_key;
-    if (!known.empty() && !key.empty() && key != known && !path_exists(key))
-        return refused("encrypt_at_rest_key: " + key + " does not exist; this node uses " + known);
+    const Settings next = TANIST_TRY(with_given_archive(file));
     TANIST_TRY(keep_archive_rule(file.layout, next));
     file.given_for_archive.clear();
     return ok_status();

@@ -103,3 +103,17 @@ def a_start_that_fails_late_keeps_the_archive(lab):
         lab.refusal('--db', A, '--archive', 'off')
     start(lab, 'a')
     assert lab.must('status', A).get('archive')
+
+
+@case
+def a_failed_open_makes_no_database_that_the_replicas_would_follow(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), os.remove(A), shutil.copy(members := A + '-tanist/members', 'members'), os.truncate(members, 20)
+    assert why_not_opened(lab, A)
+    shutil.copy('members', members)
+    assert 'missing or empty' in lab.refusal('--db', A)
+
+
+@case
+def an_open_with_a_wrong_endpoint_sets_nothing_up(lab):
+    create(A, 1, journal='delete')
+    assert why_not_opened(lab, f'file:{A}?replicas=tcp://127.0.0.1:*') and os.listdir('a') == ['x.db']
