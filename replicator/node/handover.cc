@@ -251,7 +251,7 @@ void Handover::finish(const Status& outcome) {
         done.result["epoch"] = role_.file().epoch.value;
         done.result["position"] = to_string(site_.control.captured().position);
     }
-    done.answer(answer_of(outcome, done.result));
+    done.answer(answer_of(done.unless_forced(outcome), done.result));
 }
 
 // Checks the commands whose completion no election order reports.

@@ -46,11 +46,20 @@ class Handover {
         std::string undrained;    // switchover: why the writers did not come to rest
         bool left = false;        // switchover: this node gave up its epoch
         bool unheard = false;     // promote: members that answered the plan gave no vote
+        bool is_forced = false;   // promote: the list without the silent voters is stored
         bool log_counts = false;  // recover: as in failover::OperatorWord
         Instant polls_at{0};      // switchover: when to ask the elected node; zero: not elected yet
         Instant began{0};
         Instant give_up{0};
 
+        // After that list, this node elects itself as soon as it can.
+        Status unless_forced(Status outcome) const {
+            if (outcome || !is_forced) return outcome;
+            return Error{Errc::unknown_outcome,
+                         outcome.error().message +
+                             "; this node has dropped the silent voters and will lead when it can, "
+                             "so do not start them without it"};
+        }
         // A refusal that should pass. The sender may repeat the command after `wait`.
         Error not_yet(std::string why, Nanos wait = std::chrono::milliseconds(250)) {
             result["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;

@@ -514,7 +514,8 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     if (!plan.can_open && !elections_.manual()) {
         const Status cut = elections_.force_voters(plan.next, plan.answering);
         const Status again = elections_.host() ? ok_status() : elections_.start();
-        TANIST_TRY(cut ? again : cut);
+        begun.is_forced = cut.ok();
+        TANIST_TRY(begun.unless_forced(cut ? again : cut));
     }
     failover::OperatorCert order;
     order.cluster = role_.file().cluster;

@@ -117,3 +117,12 @@ def a_failed_open_makes_no_database_that_the_replicas_would_follow(lab):
 def an_open_with_a_wrong_endpoint_sets_nothing_up(lab):
     create(A, 1, journal='delete')
     assert why_not_opened(lab, f'file:{A}?replicas=tcp://127.0.0.1:*') and os.listdir('a') == ['x.db']
+
+
+@case
+def a_forced_promotion_that_has_dropped_the_voters_may_have_happened(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.kill(a, c), way_on(lab, b, '--force')
+    with lab.write_lock(b + '/.group'):
+        error = lab.tanist('promote', b, '--force', '--accept-loss', '--assert-fenced', a, '--yes')['error']
+    assert error['code'] == 'outcome unknown' and lab.leader() == b
