@@ -473,7 +473,10 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
                                                        "tanist init " +
                                                            layout.argument())};
     }
+    const bool restores_primary = role == Role::unknown && settings.archive.restore_if_missing &&
+                                  !arguments.witness && !arguments.replace;
     if (settings.listen.empty()) {
+        if (restores_primary) return std::nullopt;
         return invalid(role == Role::replica
                            ? "where can its primary reach it? give --listen tcp://127.0.0.1:PORT"
                            : layout.db +
@@ -538,20 +541,12 @@ Result<int> serve(Arguments& arguments) {
     if (!arguments.restore_only.empty()) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
     }
-    if (node.role == Role::unknown && !arguments.engine) {  // a failed start must make no replica
-        TANIST_TRY(check_endpoints(*settings));
-        TANIST_TRY(check_http(*settings));
-    }
-    if (settings->archive.restore_if_missing && !arguments.engine && !arguments.witness) {
-        node = TANIST_TRY(fill_empty_machine(layout, node, *settings, arguments.patterns));
-    }
-    if (std::optional<Error> unfit = why_unfit(layout, node, arguments, *settings)) {
+    if (std::optional<Error> unfit = why_unfit(layout, node, arguments, *settings))
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
-    }
-    if (node.role == Role::unknown) {
-        node = TANIST_TRY(arguments.witness
-                              ? set_up_witness(layout)
-                              : become_new_replica(layout, arguments.replace, arguments.patterns));
+    if (node.role == Role::unknown) TANIST_TRY(check_http(*settings));
+    if (!arguments.engine) {
+        node = TANIST_TRY(prepare_service(
+            layout, node, *settings, {arguments.witness, arguments.replace, arguments.patterns}));
     }
     TANIST_TRY(leave_image_layer(layout, node.role));
     std::optional<File> place;

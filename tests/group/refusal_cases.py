@@ -106,6 +106,19 @@ def a_start_that_fails_late_keeps_the_archive(lab):
 
 
 @case
+def a_first_start_without_its_key_makes_no_replica(lab):
+    create(A, 1), lab.refusal('--db', A, '--replace', '--listen', lab.endpoint('a'), '--encrypt-at-rest', 'true', '--encrypt-at-rest-key', '/absent')
+    assert os.listdir('a') == ['x.db']
+
+
+@case
+def a_start_with_unfit_options_restores_nothing(lab):
+    restart(lab, '--archive', 'archive'), lab.wait_archived(A), lab.stop('a'), shutil.rmtree('a'), os.mkdir('a')
+    lab.refusal('--db', A, '--archive', 'archive', '--restore-if-missing', 'true', '--replace')
+    assert os.listdir('a') == []
+
+
+@case
 def a_failed_open_makes_no_database_that_the_replicas_would_follow(lab):
     create(A, 1), set_up(lab), lab.stop('a'), os.remove(A), shutil.copy(members := A + '-tanist/members', 'members'), os.truncate(members, 20)
     assert why_not_opened(lab, A)
@@ -126,3 +139,14 @@ def a_forced_promotion_that_has_dropped_the_voters_may_have_happened(lab):
     with lab.write_lock(b + '/.group'):
         error = lab.tanist('promote', b, '--force', '--accept-loss', '--assert-fenced', a, '--yes')['error']
     assert error['code'] == 'outcome unknown' and lab.leader() == b
+
+
+@case
+def a_socket_in_a_public_directory_makes_no_replica(lab):
+    create(A, 1), os.mkdir('public'), os.chmod('public', 0o1777), lab.refusal('--db', A, '--replace', '--listen', f'ipc://{lab.folder}/public/s')
+    assert os.listdir('a') == ['x.db']
+
+
+@case
+def a_first_start_may_listen_in_its_own_directory(lab):
+    lab.daemon(A, '--listen', f'ipc://{lab.folder}/{A}-tanist/r.sock')

@@ -4,6 +4,7 @@
 #include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/wire/link.h"
 
@@ -31,17 +32,22 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
     return node;
 }
 
-}  // namespace
-
-// Nobody is admitted, so no primary takes this for the node.
-Status check_endpoints(const Settings& settings) {
+// Nobody is admitted or answered, so no primary takes this for the node.
+Status check_endpoints(const Layout& layout, const Settings& settings) {
     const std::unique_ptr<Link> link = TANIST_TRY(Link::create());
     const Identity nobody = TANIST_TRY(Identity::create());
     TANIST_TRY(link->secure(nobody.curve(), {}));
-    for (const std::string& endpoint : settings.listen) TANIST_TRY(link->bind_secured(endpoint));
+    for (const std::string& endpoint : settings.listen) {
+        const bool is_path = endpoint.starts_with("ipc://");
+        if (is_path && endpoint.find(base_name(layout.directory) + "/") != std::string::npos)
+            continue;  // the set-up makes that directory
+        TANIST_TRY(is_path && !settings.curve ? link->bind(endpoint)
+                                              : link->bind_secured(endpoint));
+    }
     return ok_status();
 }
 
+// A copy of a replica, and an unchanged restored file, need no `replace`.
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {
     if (TANIST_TRY(read_restored_mark(layout.db)).unchanged) return follow_with_restored(layout);
@@ -54,6 +60,8 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
     return node;
 }
 
+// A new node that listens joins a cluster, whose primary may be running. So it never becomes a
+// primary here, and the archive only shortens its first sync.
 Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
                                     const Settings& settings,
                                     const std::optional<Patterns>& patterns) {
@@ -84,6 +92,22 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
     if (!found)
         note(NoteLevel::warning, "nothing is restored", {{"reason", found.error().message}});
     return found && *found == Missing::restored ? follow_with_restored(layout) : node;
+}
+
+}  // namespace
+
+Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Settings& settings,
+                                 const NewNode& wanted) {
+    if (node.role == Role::unknown) {
+        TANIST_TRY(check_endpoints(layout, settings));
+        if (!wanted.is_witness && !settings.encrypt_at_rest_key.empty())
+            TANIST_TRY(log_cipher(layout, settings));
+    }
+    if (settings.archive.restore_if_missing && !wanted.is_witness)
+        node = TANIST_TRY(fill_empty_machine(layout, node, settings, wanted.patterns));
+    if (node.role != Role::unknown) return node;
+    return wanted.is_witness ? set_up_witness(layout)
+                             : become_new_replica(layout, wanted.replaces, wanted.patterns);
 }
 
 }  // namespace tanist

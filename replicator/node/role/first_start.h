@@ -7,15 +7,14 @@
 
 namespace tanist {
 
-// Tries the setting `listen`. Errors: as Link::bind().
-Status check_endpoints(const Settings& settings);
-// As set_up_replica(). A copy of a replica, and an unchanged restored file, need no `replace`.
-Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
-                                    const std::optional<Patterns>& patterns);
-// For restore_if_missing. A new node that listens joins a cluster, whose primary may be running. So
-// it never becomes a primary here, and the archive only shortens its first sync.
-Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
-                                    const Settings& settings,
-                                    const std::optional<Patterns>& patterns);
+struct NewNode {
+    bool is_witness = false;
+    bool replaces = false;  // as in set_up_replica()
+    std::optional<Patterns> patterns;
+};
+// Obeys restore_if_missing, and makes a node of a path that has none. `listen` and a named key are
+// tried first, so that their errors leave that path alone. Returns the node file.
+Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Settings& settings,
+                                 const NewNode& wanted);
 
 }  // namespace tanist
