@@ -133,6 +133,14 @@ def an_open_with_a_wrong_endpoint_sets_nothing_up(lab):
 
 
 @case
+def patterns_that_are_refused_late_leave_a_moved_group_its_directory(lab):
+    create(A, 1), lab.cluster(), lab.stop('a'), subprocess.run('cp -a a c && rm -r a', shell=True)
+    assert 'error' in lab.tanist('init', 'c', '--pattern', '*.sqlite') and failure(lab.connect('c/x.db'), 'DELETE FROM t')
+    assert 'no copy now' in lab.tanist('init', '--keep', 'c', '--pattern', '*.sqlite')['error']['message']
+    assert len(lab.must('members', 'list', 'c')['members']) == 2
+
+
+@case
 def a_forced_promotion_that_has_dropped_the_voters_may_have_happened(lab):
     a, b, c = elect(lab, 'abc', 'durable:1')
     lab.kill(a, c), way_on(lab, b, '--force')

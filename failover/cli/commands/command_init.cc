@@ -1,3 +1,5 @@
+#include <filesystem>
+
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/groups.h"
 #include "replicator/base/text/printable.h"
@@ -29,15 +31,21 @@ Status refuse_follower(const Layout& layout) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role != Role::replica && node.role != Role::witness) return ok_status();
     const std::string is = layout.named() + " is a " + to_string(node.role);
-    if (!node.cluster.is_zero()) return refused(is + "; run this on its primary");
+    if (node.role == Role::witness || !node.cluster.is_zero())
+        return refused(is + "; run this on its primary");
     return refused(is +
                    " that has no primary yet; to make it a primary, stop its tanistd and remove " +
                    layout.directory);
 }
 
 // Without its directory, a moved database would take writes that nothing replicates.
-Error take_back(const Layout& layout, const std::string& set_aside, Error error) {
-    if (!set_aside.empty() && !rename_to_new(set_aside, layout.directory))
+Error take_back(const Layout& layout, const std::string& set_aside, bool is_kept, Error error) {
+    if (is_kept)
+        error.message += "; " + layout.named() + " has kept its directory, and is no copy now";
+    if (set_aside.empty()) return error;
+    std::error_code ignored;  // a group's new directory comes before its last checks
+    if (!path_exists(layout.log())) std::filesystem::remove_all(layout.directory, ignored);
+    if (!rename_to_new(set_aside, layout.directory))
         error.message += "; the copied directory is " + set_aside + " now";
     return error;
 }
@@ -47,10 +55,7 @@ Status prepare_database(const Options& options, const Layout& layout) {
     TANIST_TRY(refuse_follower(layout));
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (!unsafe.empty()) return invalid(unsafe);
-    if (layout.is_group()) {
-        TANIST_TRY(set_up_group(layout, options));
-        return refuse_foreign_writers_in(layout);
-    }
+    if (layout.is_group()) return set_up_group(layout, options);
     if (!options.patterns.empty() || options.target.ends_with('/'))
         return invalid(options.target + " is no directory; a group needs one that exists");
     const bool is_missing = is_empty(TANIST_TRY(stat_if_there(layout.db)));
@@ -124,6 +129,9 @@ Status keep_patterns_of_copy(const Layout& copy) {
 
 Exit run_init(const Options& options) {
     const Layout layout(options.target);
+    TANIST_TRY(Patterns::of(options.patterns));
+    const Result<NodeFile> found = read_node_file(layout.node());
+    const bool is_kept = options.keep && found && !refuse_copy(layout, *found);
     if (options.keep) {
         NodeFile kept = TANIST_TRY(keep_directory(layout));
         if (const std::string role = to_string(kept.role); kept.role != Role::primary) {
@@ -146,7 +154,8 @@ Exit run_init(const Options& options) {
         before = Error{Errc::not_found, "set aside"};
     }
     if (const Status prepared = prepare_database(options, layout); !prepared)
-        return take_back(layout, set_aside, prepared.error());
+        return take_back(layout, set_aside, is_kept, prepared.error());
+    if (layout.is_group()) TANIST_TRY(refuse_foreign_writers_in(layout));
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
     if (layout.is_group() && was_replica && !mended) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
