@@ -17,6 +17,7 @@ namespace {
 constexpr const char* kRestoredAttribute = "user.tanist.restored";
 constexpr const char* kEndAttribute = "user.tanist.restored-end";
 constexpr size_t kMarkBytesMax = 128;
+constexpr const char* kOnlyFor = " for ";
 constexpr Lsn kRecordsOfStart(1);  // a start without a commit archives only its GAP
 
 std::string mark_text(const std::string& path, GroupId history) {
@@ -318,11 +319,17 @@ Status mark_restored_group(const std::string& directory) {
     return sync_file_and_name(file.path());
 }
 
+Status keep_unfinished_mark(const Layout& layout, GroupId history, const std::string& copy) {
+    return replace_file(layout.restored(), view_of(to_string(history) + kOnlyFor + birth_of(copy)));
+}
+
 Result<RestoredMark> read_restored_mark(const std::string& path) {
     std::string text = TANIST_TRY(read_attribute(path, kRestoredAttribute));
     const Result<Bytes> file = read_file(Layout(path).restored(), kMarkBytesMax);
     if (!file && file.error().code == Errc::io) return file.error();
-    const std::string kept = file ? std::string(file->begin(), file->end()) : "";
+    std::string kept = file ? std::string(file->begin(), file->end()) : "";
+    if (kept.find(kOnlyFor) != std::string::npos && !kept.ends_with(kOnlyFor + birth_of(path)))
+        kept.clear();
     if (text.empty()) text = kept;
     if (text.empty() && path.ends_with(Layout::kPack))
         text =

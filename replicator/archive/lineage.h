@@ -6,6 +6,7 @@
 
 #include "replicator/archive/plan.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 
 namespace tanist {
 
@@ -75,5 +76,8 @@ void mark_restored_end(const std::string& path, const RestoredMark& mark);
 // A restored group keeps no pack. So this copies the mark of its pack to Patterns::kOfCopy.
 Status mark_restored_group(const std::string& directory);
 Result<RestoredMark> read_restored_mark(const std::string& path);
+// Writes Layout::restored() before `copy` has its name. It counts only for that file, because the
+// restore may still fail, and a program may then make another database.
+Status keep_unfinished_mark(const Layout& layout, GroupId history, const std::string& copy);
 
 }  // namespace tanist

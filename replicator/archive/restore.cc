@@ -262,7 +262,8 @@ std::vector<std::string> describe_later_histories(const std::vector<HistorySpan>
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask) {
     if (acting_user() == 0) TANIST_TRY(owner_of(ask.out));
     std::optional<ActingAsOwner> owner(std::in_place, ask.out);
-    std::unique_ptr<UnfinishedFile> copy = TANIST_TRY(UnfinishedFile::create(ask.out));
+    std::unique_ptr<UnfinishedFile> copy =
+        TANIST_TRY(UnfinishedFile::create(ask.out, ask.replaces_empty));
     owner.reset();  // the archive and its credentials may be root's
     File& file = copy->file();
     Progress progress;
@@ -331,9 +332,9 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
         if (whom == RestoreFor::replica) return ok_status();
         TANIST_TRY(set_up_primary(layout));
         if (accept) TANIST_TRY(accept(copy));
-        return replace_file(layout.restored(), view_of(to_string(history.group())));
+        return keep_unfinished_mark(layout, history.group(), copy);
     };
-    const RestorePlan plan = TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));
+    const RestorePlan plan = TANIST_TRY(restore(history, {Latest{}, layout.db, set_up, true}));
     if (whom == RestoreFor::replica) {
         mark_restored_end(layout.db, {.history = history.group(), .end = plan.target});
         return Missing::restored;

@@ -24,6 +24,7 @@ struct RestoreAsk {
     std::string out;  // appears when it is complete and durable; only its owner can read it
     // Called with the path of the complete copy, before it gets its name.
     std::function<Status(const std::string& copy)> accept = {};
+    bool replaces_empty = false;  // a mere open may make a file without bytes at `out`
 };
 // If root calls this, `out` belongs to the owner of its directory.
 //

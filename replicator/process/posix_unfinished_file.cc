@@ -115,6 +115,11 @@ class DirectoryRemover {
     std::thread thread_;
 };
 
+bool has_no_bytes(const std::string& db) {
+    return is_missing_or_empty(db) && is_missing_or_empty(db + "-wal") &&
+           is_missing_or_empty(db + "-journal");
+}
+
 }  // namespace
 
 void end_on_signals() { remove_on_signals(""); }
@@ -143,9 +148,10 @@ Status refuse_taken_name(const std::string& out) {
     return ok_status();
 }
 
-Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out) {
+Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out,
+                                                               bool replaces_empty) {
     if (out.ends_with('/')) return refused(out + " names a directory; name the new file");
-    TANIST_TRY(refuse_taken_name(out));
+    if (!replaces_empty || !has_no_bytes(out)) TANIST_TRY(refuse_taken_name(out));
     const std::string place = real_path(out);
     const ActingAsOwner owner(directory_of(place));
     remove_leftovers(place + kPart);
@@ -155,14 +161,16 @@ Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string
     if (!file) return Error{Errc::io, file.error().message};
     static_cast<void>(file->try_lock(true));
     made->file_ = std::move(*file);
+    made->replaces_empty_ = replaces_empty;
     return made;
 }
 
 Status UnfinishedFile::finish() {
     const ActingAsOwner owner(directory_of(out_));
     TANIST_TRY(file_.sync_data());
-    TANIST_TRY(refuse_taken_name(out_));
-    TANIST_TRY(rename_to_new(path_, out_));
+    const bool replaces = replaces_empty_ && has_no_bytes(out_);
+    if (!replaces) TANIST_TRY(refuse_taken_name(out_));
+    TANIST_TRY(replaces ? rename_path(path_, out_) : rename_to_new(path_, out_));
     return sync_directory(directory_of(out_));
 }
 

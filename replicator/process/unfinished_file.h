@@ -27,17 +27,19 @@ Status with_unfinished_directory(const std::string& out,
 
 class UnfinishedFile {
   public:
-    // Errors: as refuse_taken_name(); io.
-    static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out);
+    // Errors: as refuse_taken_name(); io. `replaces_empty`: files without bytes do not count.
+    static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out,
+                                                          bool replaces_empty = false);
     ~UnfinishedFile();
     File& file() { return file_; }
-    Status finish();  // never replaces a file
+    Status finish();  // never replaces a file that counts
 
   private:
     explicit UnfinishedFile(std::string out);
     const std::string out_;
     const std::string path_;
     File file_;
+    bool replaces_empty_ = false;
 };
 
 }  // namespace tanist

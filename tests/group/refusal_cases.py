@@ -158,3 +158,29 @@ def a_socket_in_a_public_directory_makes_no_replica(lab):
 @case
 def a_first_start_may_listen_in_its_own_directory(lab):
     lab.daemon(A, '--listen', f'ipc://{lab.folder}/{A}-tanist/r.sock')
+
+
+def restore_beside(lab, meanwhile):
+    """The machine was lost. A program comes while the daemon restores. Returns the daemon's first line."""
+    create(A, 1, megabytes=30), lab.must('init', A), start(lab, 'a', '--archive', 'archive'), lab.wait_archived(A), lab.stop('a')
+    shutil.rmtree('a'), os.mkdir('a')
+    daemon = lab.spawn_on('a', [lab.build + '/tanistd', '--db', A, '--archive', 'archive', '--restore-if-missing', 'true'], 'a.log')
+    while not glob.glob(A + '.*'):
+        assert daemon.poll() is None
+    daemon.send_signal(signal.SIGSTOP)
+    if os.path.exists(A):
+        raise Skipped('the restore was too fast')
+    meanwhile(), daemon.send_signal(signal.SIGCONT)
+    return daemon.stdout.readline()
+
+
+@case
+def an_open_that_makes_an_empty_file_stops_no_restore(lab):
+    assert 'ready' in restore_beside(lab, lambda: run(A, 'SELECT 1')) and values(A) == [1]
+
+
+@case
+def a_database_that_comes_during_a_restore_is_no_successor_in_the_archive(lab):
+    assert not restore_beside(lab, lambda: create(A, 9))
+    start(lab, 'a', '--archive', 'archive'), lab.wait_archived(A)
+    assert 'unrelated' in str(lab.tanist('restore', 'archive', 'out.db'))
