@@ -397,11 +397,13 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
     }
     // Only the engine knows its options and its environment.
     Result<MemberList> list = read_member_list(layout);
-    const Member* again = removes && list ? list->named(command.node) : nullptr;
+    const Member* removed = removes && before ? before->named(command.node) : nullptr;
+    const std::string& address =
+        removed != nullptr && removed->plain ? removed->endpoint : command.node;
+    const Member* again = removes && list ? list->named(address) : nullptr;
     if (again != nullptr && again->of_settings) return comes_back(again->endpoint);
     Json lacking = Json::object();
     if (!late.empty()) lacking["not_taken_by"] = late;
-    const Member* removed = removes && before ? before->named(command.node) : nullptr;
     if (removed != nullptr && !is_operator(removed->rights)) {
         const Result<std::string> same = tell_of_removal(layout, *removed);
         if (!same) lacking["not_told"] = same.error().message;

@@ -150,6 +150,12 @@ def a_forced_promotion_that_has_dropped_the_voters_may_have_happened(lab):
 
 
 @case
+def a_removal_by_name_is_refused_if_the_setting_brings_the_member_back(lab):
+    restart(lab, '--replicas', lab.endpoint('b')), insert(lab.waiting(A), 2)
+    assert 'stays a member' in lab.tanist('members', 'remove', A, 'b')['error']['message']
+
+
+@case
 def a_socket_in_a_public_directory_makes_no_replica(lab):
     create(A, 1), os.mkdir('public'), os.chmod('public', 0o1777), lab.refusal('--db', A, '--replace', '--listen', f'ipc://{lab.folder}/public/s')
     assert os.listdir('a') == ['x.db']
