@@ -438,7 +438,8 @@ void FailoverHost::publish(Instant now) {
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
          in_use, std::move(held), leads ? unprotected : std::nullopt,
          setting_not_in_force(start_.list.config, start_.settings),
-         !leads && start_.settings.failover.nofailover, unshipped(), disk_fails && !manual()}));
+         !leads && start_.settings.failover.nofailover, unshipped(), disk_fails && !manual(),
+         list_is_inherited_.load()}));
 }
 
 }  // namespace tanist

@@ -62,6 +62,8 @@ class FailoverHost {
     void admit(Writers writers);
     // For the status: why no release follows the application's exit; "": none is withheld.
     void show_unshipped(std::string why);
+    // For the status: a change of the voters must begin with an election under the present list.
+    void show_list_is_inherited(bool is_inherited) { list_is_inherited_.store(is_inherited); }
 
     // Any thread.
     void post(failover::Event event) { inbox_.put(std::move(event)); }
@@ -123,10 +125,11 @@ class FailoverHost {
     failover::Gate gate_;
     Writers admitted_ = Writers::all;  // guarded by the EpochGuard's mutex
     std::string unshipped_;            // guarded by the same
-    Instant hopeful_until_{0};         // until then, writers wait although the gate is closed
-    Instant asks_until_{0};            // until then, this node waits for the other voters' lists
-    bool stands_ = true;               // as the node knows it
-    Instant led_ = boot_now();         // when a primary was last known to take writes
+    std::atomic<bool> list_is_inherited_{false};
+    Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
+    Instant asks_until_{0};     // until then, this node waits for the other voters' lists
+    bool stands_ = true;        // as the node knows it
+    Instant led_ = boot_now();  // when a primary was last known to take writes
     RateLimit ignored_candidacies_{1min};  // their log lines
     const Instant began_ = boot_now();
     Instant published_{0};

@@ -347,6 +347,7 @@ std::string failover_status(const FailoverFacts& facts) {
         {"endpoint", facts.endpoint},
         {"config", std::to_string(config.id.epoch.value) + "." + std::to_string(config.id.version)},
         {"change", change_of(facts)},
+        {"list_is_inherited", facts.list_is_inherited},
         {"voters", voters_json(facts)},
         {"authority", authority_json(facts)},
         {"refusals", refusals}};

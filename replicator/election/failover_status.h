@@ -25,9 +25,10 @@ struct FailoverFacts {
     std::vector<NodeKey> held = {};           // leader: the voters that an operator holds
     std::optional<AckRule> unprotected = {};  // leader: an election may lose its commits
     std::string unused_setting = {};          // see setting_not_in_force()
-    bool nofailover = false;     // by this node's settings, which the voters may not know yet
-    std::string unshipped = {};  // see FailoverHost::show_unshipped()
-    bool disk_fails = false;     // or is full, or has finished no sync for a lease
+    bool nofailover = false;         // by this node's settings, which the voters may not know yet
+    std::string unshipped = {};      // see FailoverHost::show_unshipped()
+    bool disk_fails = false;         // or is full, or has finished no sync for a lease
+    bool list_is_inherited = false;  // see FailoverHost::show_list_is_inherited()
 };
 
 std::string failover_status(const FailoverFacts& facts);

@@ -362,6 +362,7 @@ void Elections::maintain(bool busy) {
         return;
     }
     suspect_restored_log();
+    if (host_) host_->show_list_is_inherited(own_ != voters_.config.id);
     if (!busy) follow_addresses();
     if (!busy) change_voters_when_due();
     if (!role_.engine()) app_gone_at_.reset();

@@ -74,13 +74,22 @@ Status check_rest_elects(const Layout& layout, const MemberList& rest, const Mem
     const std::vector<PolledStatus> answers = poll_status(layout, Settings{}, asked, kPollPatience);
     TANIST_TRY(check_asked(answers));
     if (runs && std::ranges::all_of(answers, &PolledStatus::reached)) return ok_status();
+    // The next election has the list without that voter only if this process has made the present
+    // one.
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    const bool drops_vote =
+        runs && control && !flag(parse_json(control->failover()), "list_is_inherited");
+    failover::Config next = *config;
+    std::erase_if(next.members,
+                  [&](const auto& voter) { return drops_vote && removed.holds(voter.node); });
     const auto can_elect = [&](std::span<const PolledStatus> present, failover::NodeSet suspects) {
         std::vector<NodeKey> voters = config->voters();
         std::erase_if(voters, [&](const NodeKey& voter) {
             return voter != self && !failover::is_authority(voter) &&
                    std::ranges::count(present, to_string(voter), &PolledStatus::key) == 0;
         });
-        return failover::can_elect(*config, voters, suspects);
+        const bool is_gone = present.size() < answers.size();
+        return failover::can_elect(is_gone ? next : *config, voters, suspects);
     };
     const auto is_needed = [&](failover::NodeSet suspects) {
         return can_elect(answers, suspects) &&

@@ -2,7 +2,7 @@
 import shutil
 
 from groups import *
-from member_cases import keyed_cluster, use_invitations
+from member_cases import keyed_cluster, switch_over, use_invitations
 from unlisted_cases import A, B, C, add_third, end, set_up
 from voter_cases import elect, voters
 
@@ -151,8 +151,8 @@ def a_removal_names_a_voting_witness_that_has_not_heard_of_it(lab):
 @case
 def a_voter_with_a_key_is_not_cut_off_while_the_election_needs_it(lab):
     keyed_cluster(lab, 'abcde', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(voters(lab, node) == 5 for node in 'abcde'))
-    b, c, *_ = 'abcde'.replace(a := lab.leader(), '').replace('a', '')
-    lab.kill(c)
+    a, b, c, *_ = 'bcde'.replace(old := lab.leader(), '')
+    switch_over(lab, old, a), lab.kill(c)
     assert 'too few voters answer' in lab.tanist('members', 'remove', a, b)['error']['message']
     lab.must('members', 'remove', a, c), eventually(lambda: voters(lab, a) == 4)
 
