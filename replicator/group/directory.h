@@ -78,6 +78,7 @@ class DirectoryWatch {
         std::string name;
         bool is_of_name;       // the database was deleted or renamed
         bool bypasses_sqlite;  // it was written or touched while it had neither WAL nor journal
+        bool is_write;         // not only a change of its attributes
     };
 
     // `commits`: also reports each write to a database or to its WAL.

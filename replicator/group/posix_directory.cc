@@ -269,7 +269,8 @@ bool DirectoryWatch::take(std::vector<Change>& changes) {
             const bool bypasses = complete && (own & (IN_MODIFY | IN_ATTRIB)) != 0 &&
                                   !journals_.contains(name + "-wal") &&
                                   !journals_.contains(name + "-journal");
-            changes.push_back({std::move(name), (own & (IN_MOVE | IN_DELETE)) != 0, bypasses});
+            changes.push_back({std::move(name), (own & (IN_MOVE | IN_DELETE)) != 0, bypasses,
+                               (own & IN_MODIFY) != 0});
         }
     }
     if (!complete)

@@ -418,10 +418,10 @@ bool CaptureLoop::is_wanted() {
     if (!found || (in_use && is_empty(*found) && control_.nobody_present())) return false;
     if (in_use) {
         left_in_use_ = same_file_state(*found, left_stat_);
-        // A reader does not prove that a copy has ended. A writer has a WAL or a journal.
+        // A reader does not prove that a copy has ended. In WAL mode, a writer has a WAL.
         const bool may_be_copied = !left_in_use_ && !options_.layout.is_group() &&
                                    control_.nobody_present() && is_missing_or_empty(db + "-wal") &&
-                                   !path_exists(db + "-journal");
+                                   file_lock_.is_in_wal_mode();
         if (may_be_copied && !stopping_.load() && !is_unchanged_lately(*found)) return false;
         changed_at_ = {};
         return true;
@@ -500,13 +500,6 @@ bool CaptureLoop::wal_is_of_file() {
 bool CaptureLoop::has_settled(const FileStat& found) {
     file_lock_.release();
     if (is_empty(found)) return false;  // no database is begun yet
-    const Instant now = boot_now();
-    if (unsettled_since_.ns == 0) unsettled_since_ = now;
-    if (now - unsettled_since_ >= kReportUnsettledAfter) {
-        publish_problem(options_.layout.db +
-                        " is written without a WAL, as by a copy or with nolock=1; its changes "
-                        "replicate when that program closes it");
-    }
     if (!is_unchanged_lately(found) || is_open_for_writing(file_lock_.fd())) return false;
     changed_at_ = {};
     return true;
@@ -515,6 +508,12 @@ bool CaptureLoop::has_settled(const FileStat& found) {
 // The caller must clear changed_at_ when its wait ends.
 bool CaptureLoop::is_unchanged_lately(const FileStat& found) {
     const Instant now = boot_now();
+    if (unsettled_since_.ns == 0) unsettled_since_ = now;
+    if (now - unsettled_since_ >= kReportUnsettledAfter) {
+        publish_problem(options_.layout.db +
+                        " is written without a WAL, as by a copy or with nolock=1; its changes "
+                        "replicate when that program closes it");
+    }
     if (changed_at_.ns != 0 && same_file_state(found, changed_to_))
         return now - changed_at_ >= kFileSettles;
     changed_to_ = found;

@@ -1,6 +1,7 @@
 """A program without the extension uses a database ten times a second."""
 import shutil
 
+from crowd_cases import frozen
 from groups import *
 from sync_cases import A, B, set_up
 
@@ -79,3 +80,20 @@ def a_switchover_warns_of_a_write_past_sqlite(lab):
 def a_group_replicates_few_stages_of_a_copy_in_place(lab):
     create_with_backup(), lab.cluster(), copy_in_place(0.03), become_equal('a', 'b')
     assert len(removed('b')) <= 3
+
+
+@case
+def a_chmod_at_each_open_holds_no_commit_of_a_group_back(lab):
+    def commit():
+        os.chmod(A, 0o644), run(A, 'INSERT INTO t VALUES(1)'), time.sleep(0.05)
+    create(A), lab.cluster()
+    assert any(commit() or values(B) for _ in range(40))
+
+
+@case
+def a_writer_without_a_journal_does_not_pass_for_a_copy(lab):
+    create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-wal')), create('new.db', 7, journal='delete')
+    with frozen(lab, 'a'):
+        os.rename('new.db', A), (db := stock(A).thing).executescript('PRAGMA journal_mode=MEMORY; PRAGMA locking_mode=EXCLUSIVE')
+        insert(db, 8)
+    eventually(lambda: insert(db, 8) or 'locked by another process' in lab.problems(A))

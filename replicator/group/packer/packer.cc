@@ -238,7 +238,8 @@ bool Packer::listen() {
             const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
             work.overwritten = stamp && *stamp != ledger_.get(change.name).place.stamp;
         }
-        if (change.bypasses_sqlite && work.overwritten) work.bypassed_at = work.changed_at;
+        if (change.bypasses_sqlite && change.is_write && work.overwritten)
+            work.bypassed_at = work.changed_at;
         if (work.reported_since.ns == 0) work.reported_since = work.changed_at;
         if (change.is_of_name) {
             arrivals_.insert(change.name);

@@ -181,6 +181,7 @@ class Packer {
     void record_losses();
     Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(std::string name);  // a copy, because the step may erase the key
+    Instant end_of_copy(const std::string& name, const Work& work) const;
     Status advance(const std::string& name, Work& work);
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);

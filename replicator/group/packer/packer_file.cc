@@ -16,7 +16,7 @@ namespace {
 // A file may be absent or empty for a moment while it is replaced.
 constexpr Nanos kAbsentFor = 300ms;
 constexpr Nanos kCopySettles = 200ms;
-constexpr Nanos kCopyWaitLongest = 5s;  // a program without a journal may never pause
+constexpr Nanos kCopyWaitLongest = 5s;
 constexpr Nanos kPinAfter = 20ms;
 constexpr Nanos kRecoverAfter = 200ms;
 constexpr Nanos kConnectAfter = 1s;
@@ -131,6 +131,15 @@ Status Packer::advance_or_retry(const std::string name) {
     return advanced;
 }
 
+// A copy in place has no other sign of its end, and each stage would replace the replicas' file.
+// In rollback mode a program may commit without a journal, which looks the same.
+Instant Packer::end_of_copy(const std::string& name, const Work& work) const {
+    if (work.bypassed_at.ns == 0 || work.is_awaited() || draining_) return {};
+    const KnownFile known = ledger_.get(name);
+    if (known.tag == 0 || known.place.in_rollback_mode) return {};
+    return std::min(work.bypassed_at + kCopySettles, work.pending_since + kCopyWaitLongest);
+}
+
 Status Packer::advance(const std::string& name, Work& work) {
     BoundedReader& reader = work.view.reader();
     const bool has_waited = reader.overdue_since().has_value();
@@ -145,12 +154,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         return ok_status();
     }
     if (!work.job) {
-        // A copy in place has no other sign of its end, and each stage would replace the replicas'
-        // file.
-        const Instant settled =
-            std::min(work.bypassed_at + kCopySettles, work.pending_since + kCopyWaitLongest);
-        if (boot_now() < settled && !work.is_awaited() && !draining_ &&
-            ledger_.get(name).tag != 0) {
+        if (const Instant settled = end_of_copy(name, work); boot_now() < settled) {
             work.due = settled;
             return ok_status();
         }
