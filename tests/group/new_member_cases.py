@@ -1,6 +1,6 @@
 """A member follows, and has no vote yet. Or a removed member still has its vote."""
 from groups import *
-from member_cases import way_on
+from member_cases import keyed_cluster, way_on
 from network_cases import cluster_on_networks
 from voter_cases import commit_in, elect, voters
 from witness_cases import follow_advice, takes_writes
@@ -109,3 +109,10 @@ def no_switchover_goes_to_a_voter_that_reaches_fewer_replicas_than_the_voters_ne
 @case
 def a_switchover_counts_on_no_member_without_a_vote(lab):
     cut_b_from_c(lab), lab.start('d'), lab.add('a', 'd'), lab.streams('a', 3), refuses_switchover(lab)
+
+
+@case
+def a_member_without_a_vote_that_was_removed_does_not_take_the_voters_for_lost(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: all(voters(lab, node) == 3 for node in 'abc'))
+    lab.must('pause', a := lab.leader()), lab.start('d'), lab.add(a, 'd'), lab.streams(a, 3), lab.kill('d')
+    lab.must('members', 'remove', a, 'd'), lab.start('d'), way_on(lab, 'd', 'whether this node was removed')

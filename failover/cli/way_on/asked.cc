@@ -59,4 +59,21 @@ bool is_heard(const Json& failover, const std::string& name) {
     });
 }
 
+void warn_if_shut_out(Json& way, const Asked& self, const std::vector<PolledStatus>& answers) {
+    const auto silent = std::ranges::find_if(
+        answers, [](const PolledStatus& answer) { return answer.runs && !answer.reached; });
+    if (silent != answers.end()) {
+        way["why"] = silent->endpoint +
+                     " runs and gives no answer, so see there whether this node was removed, or "
+                     "whether that node was away and needs a copy of `members`; if not, " +
+                     text(way, "why");
+    } else if (self.said.may_be_removed &&
+               text(way, "command").find("--force") != std::string::npos) {
+        way["why"] =
+            "this node has heard no primary since its start, so it would not know members that "
+            "were added meanwhile; if there are none, " +
+            text(way, "why");
+    }
+}
+
 }  // namespace tanist

@@ -30,5 +30,8 @@ std::string advise_to_start(const std::vector<std::string>& missing);
 bool is_voter(const Json& failover, const Member& member);
 // The voter has sent a message lately, so it runs.
 bool is_heard(const Json& failover, const std::string& name);
+// If a member has missed its removal, the others look dead to it. So does a member that was added
+// while it was away.
+void warn_if_shut_out(Json& way, const Asked& self, const std::vector<PolledStatus>& answers);
 
 }  // namespace tanist

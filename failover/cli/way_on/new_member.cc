@@ -51,8 +51,10 @@ Json way_of_new_member(const Layout& layout, const MemberList& keys, const Asked
         }
     }
     if (missing.empty()) return {};
-    return way_without_voters(advise_to_start(missing) + ", or if all voters are lost",
-                              *best_of(without_vote));
+    Json chosen = way_without_voters(advise_to_start(missing) + ", or if all voters are lost",
+                                     *best_of(without_vote));
+    if (keys.has_keys()) warn_if_shut_out(chosen, self, answers);
+    return chosen;
 }
 
 Json way_to_give_vote(const Json& failover, const MemberList& keys, const Asked& primary) {

@@ -272,22 +272,20 @@ Json way_to_get_address(const MemberList& list, const Asked& self, const std::st
                own->plain ? " " + address + " --name " + name : " " + name + " " + address);
 }
 
-// If a member has missed its removal, the others look dead to it. So does a member that was added
-// while it was away.
-void warn_if_shut_out(Json& way, const Asked& self, const std::vector<PolledStatus>& answers) {
-    const auto silent = std::ranges::find_if(
-        answers, [](const PolledStatus& answer) { return answer.runs && !answer.reached; });
-    if (silent != answers.end()) {
-        way["why"] = silent->endpoint +
-                     " runs and gives no answer, so see there whether this node was removed, or "
-                     "whether that node was away and needs a copy of `members`; if not, " +
-                     text(way, "why");
-    } else if (self.said.may_be_removed &&
-               text(way, "command").find("--force") != std::string::npos) {
-        way["why"] =
-            "this node has heard no primary since its start, so it would not know members that "
-            "were added meanwhile; if there are none, " +
-            text(way, "why");
+// A vote needs both directions of a link, so a voter that answers may still give none.
+void warn_of_cut_link(Json& way, const MemberList& list, const std::vector<Asked>& answering) {
+    const std::string candidate = text(way, "on");
+    for (const Asked& node : answering) {
+        for (const Member& missed : unreached_by(node.said, list.others({}))) {
+            const bool runs = std::ranges::count(answering, missed.name, &Asked::name) != 0;
+            if (!node.said.votes || !runs || (node.name != candidate && missed.name != candidate))
+                continue;
+            way["why"] = node.name + " does not reach " + missed.name + " at " + missed.endpoint +
+                         ", which an election may need; open that port, or stop the one that shall "
+                         "not lead; if the link works, " +
+                         text(way, "why");
+            return;
+        }
     }
 }
 
