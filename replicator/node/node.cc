@@ -343,13 +343,13 @@ void Node::answer_status_asks() {
         status["lacks_encryption"] = !options_.settings.encrypt_at_rest;
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
         status["stock_connections"] = role_.stock_connections().warning();
-        status["reaches"] = probes_.results();
         const Status room = check_room_for_role(layout_);
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())
             status["unready"] = why;
         status["unfit"] = why_next_open_fails(layout_);
     }
+    if (role() == Role::replica || role() == Role::witness) status["reaches"] = probes_.results();
     if (const Status files = check_voter_files(layout_); !files)
         status["cannot_vote"] = files.error().message;
     if (path_exists(layout_.forgot_voters())) status["forgot_voters"] = true;
@@ -463,7 +463,8 @@ void Node::wait_finished(int wake_fd) {
         check_given_path();
         check_witness_is_empty();
         role_.stock_connections().maintain(layout_, control_, role());
-        role() == Role::replica ? probes_.maintain(layout_, endpoints_) : probes_.forget();
+        const bool probes = role() == Role::replica || role() == Role::witness;
+        probes ? probes_.maintain(layout_, endpoints_) : probes_.forget();
         if (epoch_guard_.votes() && role() == Role::replica && fitness_checks.allows(boot_now()))
             role_.campaign_last(!why_next_open_fails(layout_).empty());
         // An engine that stands in may lack the service's settings.

@@ -158,7 +158,11 @@ Status Elections::check_new_voter(const Member& member, const failover::Config& 
     if (!said.reached) return Error{Errc::unreachable, member.name + " does not answer"};
     // Such a witness takes a list only from a leader, and no leader runs during that election.
     const bool awaits_leader = said.forgot_voters && member.witness;
-    const bool is_silent = awaits_leader || !said.cannot_vote.empty();
+    // A vote travels on the voter's own connection. A link to this machine itself is not awaited.
+    const std::string own = read_own_address(site_.layout).value_or(Member{}).endpoint;
+    const Json& reaches = at(said.reaches, own.c_str());
+    const bool is_cut_off = said.reaches.is_object() && reaches != true && !is_local_endpoint(own);
+    const bool is_silent = awaits_leader || is_cut_off || !said.cannot_vote.empty();
     if (!is_silent && !said.suspect && !said.lost_hard_state) return ok_status();
     const auto are_enough = [&](const std::vector<NodeKey>& present) {
         return failover::can_elect(next, present, host_->view().suspect_voters) ||
@@ -167,6 +171,10 @@ Status Elections::check_new_voter(const Member& member, const failover::Config& 
     if (still_renew(*host_, are_enough)) return ok_status();
     if (!said.cannot_vote.empty())
         return refused(member.name + " could not store its vote: " + said.cannot_vote);
+    if (is_cut_off && !awaits_leader) {
+        return refused(member.name + " has not reached this node at " + own +
+                       ", and the election would need its vote; if that lasts, open that port");
+    }
     return refused(member.name + " has " +
                    (awaits_leader ? "run forget-voters" : "lost its ballot or records") +
                    ", and the election would need it; start the silent voters, or give this "

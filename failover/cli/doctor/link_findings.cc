@@ -19,7 +19,15 @@ Findings judge_links(const Layout& layout, const Json& status, const MemberList&
     bool has_successor = false;
     for (const PolledStatus& said : answers) {
         const auto self = std::ranges::find(running, said.endpoint, &Member::endpoint);
-        if (self == running.end() || self->witness) continue;
+        if (self == running.end()) continue;
+        if (self->witness) {  // it only answers candidates
+            std::vector<Member> missed = unreached_by(said, running);
+            std::erase_if(missed, [](const Member& member) { return member.witness; });
+            if (voters != 0 && !missed.empty())
+                findings.warns("links", self->name + " " + say_unreached(missed),
+                               remedy_for_unreached(layout, missed.front()));
+            continue;
+        }
         const bool may_lead = list.may_lead(self->key) && !self->nofailover;
         const std::vector<Member> missed = unreached_by(said, running);
         const bool misses_primary = !missed.empty() && missed.front() == running.front();

@@ -256,8 +256,8 @@ Json way_to_moved_voter(const Member& moved, const std::vector<Asked>& answering
         if (known != node.said.addresses.end() && known->second != moved.endpoint)
             address = shell_word(known->second);
     }
-    return way(why + "; if its own status names no way on, and it has moved", answering.front(),
-               "members move", " " + shell_word(moved.name) + " " + address);
+    return way(why + "; open that port, or if it has moved and its own status names no way on",
+               answering.front(), "members move", " " + shell_word(moved.name) + " " + address);
 }
 
 // A primary needs no address, but its successor must dial it. A list without keys has dropped it.
@@ -404,6 +404,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     if (chosen.is_object() && moved != nullptr) return way_to_moved_voter(*moved, answering);
     if (Json cut = way_to_unreached_primary(answering); chosen.is_object() && cut.is_object())
         return cut;
+    if (chosen.is_object()) warn_of_cut_link(chosen, keys, answering);
     if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, self, answers);
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty() &&

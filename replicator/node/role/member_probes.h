@@ -1,5 +1,5 @@
-// Finds out which members a replica reaches. Only the primary needs the links to them, so a closed
-// port or a wrong address would first show after a change of the primary.
+// Finds out which members a replica or a witness reaches. Only an election needs those links, so a
+// closed port or a wrong address would first show after a change of the primary.
 #pragma once
 
 #include <map>
