@@ -10,6 +10,8 @@
 #include <optional>
 #include <thread>
 
+#include "replicator/os/disk.h"
+#include "replicator/os/event.h"
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
 #include "replicator/process/signals.h"
@@ -115,9 +117,18 @@ class DirectoryRemover {
     std::thread thread_;
 };
 
-bool has_no_bytes(const std::string& db) {
-    return is_missing_or_empty(db) && is_missing_or_empty(db + "-wal") &&
-           is_missing_or_empty(db + "-journal");
+// A connection to a file without pages deletes the WAL beside it, even if that file was replaced.
+// So nobody may have the file open. A health check does so only for a moment.
+bool is_empty_and_unused(const std::string& db) {
+    constexpr int kTries = 50;
+    for (int tries = 0; tries < kTries; ++tries, pause_for(2ms)) {
+        for (const char* suffix : {"", "-wal", "-journal"}) {
+            if (!is_missing_or_empty(db + suffix)) return false;
+        }
+        if (!path_exists(db)) return false;
+        if (is_unused(db)) return true;
+    }
+    return false;
 }
 
 }  // namespace
@@ -151,7 +162,7 @@ Status refuse_taken_name(const std::string& out) {
 Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out,
                                                                bool replaces_empty) {
     if (out.ends_with('/')) return refused(out + " names a directory; name the new file");
-    if (!replaces_empty || !has_no_bytes(out)) TANIST_TRY(refuse_taken_name(out));
+    if (!replaces_empty || !is_empty_and_unused(out)) TANIST_TRY(refuse_taken_name(out));
     const std::string place = real_path(out);
     const ActingAsOwner owner(directory_of(place));
     remove_leftovers(place + kPart);
@@ -168,7 +179,7 @@ Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string
 Status UnfinishedFile::finish() {
     const ActingAsOwner owner(directory_of(out_));
     TANIST_TRY(file_.sync_data());
-    const bool replaces = replaces_empty_ && has_no_bytes(out_);
+    const bool replaces = replaces_empty_ && is_empty_and_unused(out_);
     if (!replaces) TANIST_TRY(refuse_taken_name(out_));
     TANIST_TRY(replaces ? rename_path(path_, out_) : rename_to_new(path_, out_));
     return sync_directory(directory_of(out_));

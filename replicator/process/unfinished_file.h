@@ -27,7 +27,8 @@ Status with_unfinished_directory(const std::string& out,
 
 class UnfinishedFile {
   public:
-    // Errors: as refuse_taken_name(); io. `replaces_empty`: files without bytes do not count.
+    // Errors: as refuse_taken_name(); io. `replaces_empty`: an empty file that nobody has open does
+    // not count.
     static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out,
                                                           bool replaces_empty = false);
     ~UnfinishedFile();

@@ -186,6 +186,12 @@ def an_open_that_makes_an_empty_file_stops_no_restore(lab):
 
 
 @case
+def a_restore_replaces_no_empty_file_that_a_program_has_open(lab):
+    pool = []
+    assert not restore_beside(lab, lambda: pool.append(stock(A).thing)) and 'exists already' in open('a.log').read()
+
+
+@case
 def a_database_that_comes_during_a_restore_is_no_successor_in_the_archive(lab):
     assert not restore_beside(lab, lambda: create(A, 9))
     start(lab, 'a', '--archive', 'archive'), lab.wait_archived(A)
