@@ -37,7 +37,7 @@ bool still_renew(const FailoverHost& host, const auto& are_enough) {
 }
 
 // If the founder got too few votes, another member would take the role from a working primary.
-// A witness probes nothing, so it makes up only for a replica that may not lead, and only if
+// An earlier witness probes nothing. It makes up only for a replica that may not lead, and only if
 // another replica shows that the port is open.
 Status check_founder_is_reached(const MemberList& list, const std::string& own,
                                 const std::vector<Member>& members,
@@ -216,6 +216,8 @@ Status Elections::found() {
         TANIST_TRY(found_voters(list_, role_.file().group, role_.file().epoch, site_.settings));
     if (!config.votes(self_))
         return Error{Errc::busy, "the member list lacks this node's address or key"};
+    // A probe would reach a host name, but a member without a key dials none.
+    if (!list_.has_keys()) TANIST_TRY(check_endpoint(list_.node_of(self_)->endpoint));
     const auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);
     Status ready =
         check_founder_is_reached(list_, list_.node_of(self_)->endpoint, members, answers);

@@ -37,3 +37,10 @@ def a_witness_that_cannot_dial_the_replica_is_named_before_and_after_the_failove
     elect_on_networks(lab, 'abw'), block(lab, 'w', 'b'), lab.kill('w'), lab.start('w')
     eventually(lambda: 'w does not reach b' in str(lab.tanist('doctor', 'a')))
     lab.kill('a'), way_on(lab, 'b', 'w does not reach b')
+
+
+@case
+def members_without_keys_found_no_voters_at_a_host_name(lab):
+    create('a/x.db'), lab.cluster('abw'), lab.stop('a')
+    lab.set('a', advertise='tcp://a.test:7400'), lab.start('a', *AUTOMATIC)
+    eventually(lambda: 'needs keys' in str(lab.must('status', 'a'))), insert(lab.waiting('a/x.db'), 1)
