@@ -37,8 +37,8 @@ bool still_renew(const FailoverHost& host, const auto& are_enough) {
 }
 
 // If the founder got too few votes, another member would take the role from a working primary.
-// An earlier witness probes nothing. It makes up only for a replica that may not lead, and only if
-// another replica shows that the port is open.
+// A witness of an earlier version probes nothing. It makes up only for a replica that may not lead,
+// and only if another replica shows that the port is open.
 Status check_founder_is_reached(const MemberList& list, const std::string& own,
                                 const std::vector<Member>& members,
                                 std::span<const PolledStatus> answers) {
