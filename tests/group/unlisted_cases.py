@@ -73,7 +73,7 @@ def end(engine):
 @case
 def a_removal_reaches_the_members_of_a_primary_at_rest(lab):
     engine = set_up(lab)
-    add_third(lab), end(engine), open(A + '-tanist/tanist.toml', 'a').write('engine_idle_exit = "1s"'), lab.must('verify', A)
+    add_third(lab), end(engine), open(A + '-tanist/tanist.toml', 'a').write('engine_idle_exit = "1s"'), lab.must('unfence', A)
     eventually(lambda: not lab.must('status', A)['engine']['alive'])
     assert 'not_taken_by' not in lab.must('members', 'remove', A, 'c')
     assert 'c' not in [member['name'] for member in lab.must('status', B)['members']]
