@@ -53,7 +53,7 @@ void Leader::begin(const Token& token) {
     blocked_since_ = alone ? now_ + -context_.degrade_after : now_;
     awaited_ = log_.end.position.lsn.next();
     next_renew_ = now_;
-    send_to_others(Announce{token});
+    announce();
     act(action::BeginEpoch{token});
 }
 
@@ -105,6 +105,16 @@ bool Leader::believes(const NodeKey& voter) const {
            now_ - std::min(without_lease_since_, blocked_since_) > timing_.lease;
 }
 
+// A voter that cannot dial this node cannot ask for the token, and takes no records without it.
+void Leader::announce() {
+    next_announce_ = now_ + timing_.lease;
+    for (const Member& voter : config_.members) {
+        const auto peer = peers_.find(voter.node);
+        const bool follows = peer != peers_.end() && now_ < peer->second.heard + timing_.lease;
+        if (voter.node != self() && !follows) send(voter.node, Announce{*token_});
+    }
+}
+
 void Leader::on_need_token(const NodeKey& from) {
     if (active() && token_) send(from, Announce{*token_});
 }
@@ -129,7 +139,8 @@ void Leader::renew() {
     next_renew_ = now_ + timing_.heartbeat;
     if (config_.manual()) return;
     // L6: a node that cannot write its log must not keep its lease.
-    if (disk_stalls()) return release_for_disk("the log's disk makes no progress");
+    if (disk_stalls()) return release_to_any("the log's disk makes no progress");
+    if (token_ && now_ >= next_announce_ && now_ < lease_until_) announce();
     const Renew renewal{epoch(), now_, log_.end.position, shared_watermark(), policy_};
     const PromiseAsk question{static_cast<uint64_t>(now_.ns)};
     for (const NodeKey& voter : config_.voters()) {

@@ -114,6 +114,7 @@ class Leader : NodePart {
     };
     enum class Change { none, storing_weaker, proving, storing };
 
+    void announce();  // to the voters that have been silent for a lease
     Instant renewal_due() const;
     void renew();
     void count_answer(Peer& peer, Instant sent) const;
@@ -144,6 +145,8 @@ class Leader : NodePart {
     LeaderPhase phase_ = LeaderPhase::none;
     Epoch epoch_;
     std::optional<Token> token_;  // none after resume()
+    Instant next_announce_{0};
+    int failed_starts_ = 0;  // terms that were released before they opened, in a row
     std::map<NodeKey, Peer> peers_;
     // Lease.
     Instant renews_since_{0};
