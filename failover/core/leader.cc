@@ -288,6 +288,7 @@ void Leader::maybe_open() {
     const bool ready = barrier_ != Lsn(0) && committed_.lsn >= barrier_ && log_.applied >= barrier_;
     if (!ready && !mutant(Mutation::no_barrier)) return;
     phase_ = LeaderPhase::open;
+    failed_starts_ = 0;
     act(action::Report{"primary of epoch " + std::to_string(epoch().value)});
     set_gate();
 }

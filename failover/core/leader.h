@@ -3,6 +3,7 @@
 //   none --token--> starting --barrier committed and applied--> open
 //   open --switch_over_to()--> draining --target has everything--> releasing --persisted--> none
 //   draining --not in time--> open
+//   starting --too few replicas answer, and another member stands--> releasing
 //   starting, open, draining --disk makes no progress--> releasing
 //   open, draining --log cannot be written, application gone--> releasing
 //   any --promised > epoch, anywhere--> none (StepDown)
@@ -52,6 +53,7 @@ class Leader : NodePart {
     void on_acknowledged(const Acknowledgement& ack);
     void on_policy_stored(const NodeKey& from, const PolicyStored& stored);
     void on_need_token(const NodeKey& from);
+    void on_pre_vote(const NodeKey& candidate);
     void on_end_ask(const NodeKey& from, const EndAsk& ask);
     void on_log_moved();
     void on_released() { phase_ = LeaderPhase::none; }  // its own release is durable
@@ -137,7 +139,7 @@ class Leader : NodePart {
     void maintain_switchover();
     bool disk_stalls() const { return now_ >= context_.progress + timing_.lease; }
     void maintain_log();
-    void release_for_disk(const std::string& reason);
+    void release_to_any(const std::string& reason);
     void release(const NodeKey& successor, const std::string& reason);
 
     Voter& voter_;

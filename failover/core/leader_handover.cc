@@ -1,5 +1,5 @@
-// The leader gives its epoch up: for a planned switchover, because its disk hangs (L6) or fails, or
-// because the application is gone.
+// The leader gives its epoch up: for a planned switchover, because its disk hangs (L6) or fails,
+// because the application is gone, or because it cannot open.
 //
 // The order matters: stop, persist `released`, and only then send the certificate. After the stop
 // this node never ships, acknowledges or commits as leader of the epoch again (L4).
@@ -7,6 +7,11 @@
 #include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
+namespace {
+
+constexpr int kStartDoublings = 6;
+
+}  // namespace
 
 Status Leader::switch_over_to(const NodeKey& target) {
     if (phase_ != LeaderPhase::open || may_have_rival_) {
@@ -53,10 +58,10 @@ void Leader::maintain_switchover() {
 void Leader::maintain_log() {
     const bool serves = phase_ == LeaderPhase::open || phase_ == LeaderPhase::draining;
     if (!serves || config_.manual() || log_.writable || reachable().empty()) return;
-    release_for_disk("its log cannot be written");
+    release_to_any("its log cannot be written");
 }
 
-void Leader::release_for_disk(const std::string& reason) {
+void Leader::release_to_any(const std::string& reason) {
     if (!withholds_release()) release({}, reason);
 }
 
@@ -64,6 +69,26 @@ void Leader::release_for_disk(const std::string& reason) {
 // release an election needs this node's vote. That comes after the gate has closed, and obeys G6.
 bool Leader::withholds_release() const {
     return active() && protects_unlogged_commits(config_) && (!log_.writable || disk_stalls());
+}
+
+// A member that stands gets no renewals, so this node does not reach it. The link may work in the
+// other direction. A term that has not opened has no commits to lose.
+// That member may be unable to win or to open, so each further term gets twice the time.
+void Leader::on_pre_vote(const NodeKey& candidate) {
+    if (phase_ != LeaderPhase::starting || config_.manual() || barrier_ == Lsn(0)) return;
+    const int doublings = std::min(failed_starts_, kStartDoublings);
+    if (now_ < renews_since_ + (timing_.promise + timing_.lease) * (1 << doublings)) return;
+    const auto may_confirm = [&](const Member& member) {
+        const auto peer = peers_.find(member.node);
+        return member.syncs() && peer != peers_.end() &&
+               now_ < std::max(peer->second.answers_until, peer->second.heard + timing_.lease);
+    };
+    const Member& rival = *config_.find(candidate);
+    if (!rival.may_lead() || may_confirm(rival) || may_degrade() ||
+        std::ranges::count_if(config_.members, may_confirm) >= policy_.k)
+        return;
+    ++failed_starts_;
+    release_to_any("it reaches too few replicas to open, and another member stands");
 }
 
 void Leader::on_app_gone() {

@@ -223,6 +223,7 @@ void Node::receive(const NodeKey& from, const Message& message) {
         [&](const VoteAsk& m) {
             if (was_forced_since(m.terms.config) || !voter_.is_plausible(m.terms.epoch)) return;
             candidate_.on_end_seen(from, m.terms.base.position);
+            if (m.pre && from != self()) leader_.on_pre_vote(from);
             voter_.on_vote_ask(from, m);
         },
         [&](const PreGrant& m) {

@@ -44,3 +44,16 @@ def members_without_keys_found_no_voters_at_a_host_name(lab):
     create('a/x.db'), lab.cluster('abw'), lab.stop('a')
     lab.set('a', advertise='tcp://a.test:7400'), lab.start('a', *AUTOMATIC)
     eventually(lambda: 'needs keys' in str(lab.must('status', 'a'))), insert(lab.waiting('a/x.db'), 1)
+
+
+@case
+def a_replica_that_lacks_the_token_and_cannot_dial_the_primary_follows(lab):
+    elect_on_networks(lab, 'abw'), block(lab, 'b', 'a'), lab.kill('b'), os.remove('b/.group-tanist/token'), lab.start('b')
+    takes_writes(lab, 'a')
+
+
+@case
+def an_elected_replica_that_cannot_dial_the_former_primary_gives_way(lab):
+    elect_on_networks(lab, 'abw'), block(lab, 'b', 'a'), lab.kill('a')
+    eventually(lambda: 'elected, and opens when' in str(lab.must('status', 'b'))), lab.start('a')
+    takes_writes(lab, 'a'), become_equal('a', 'b')

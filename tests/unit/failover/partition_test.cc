@@ -83,6 +83,19 @@ TEST_CASE("partitions: a primary that hears nobody stores no degrade, so the rep
     CHECK(cluster.is_open(1 - old));
 }
 
+TEST_CASE("partitions: an elected node that cannot open gives way ever less often") {
+    Partitioned cluster(config_of(2, 1, 1), 0, true);
+    const int old = cluster.primary();
+    cluster.cut[old] = true;
+    cluster.run(30s);
+    const Epoch first = cluster.node(1 - old).leader().epoch();
+    cluster.cut[old] = false;
+    cluster.drops = {{1 - old, old}};  // the fixture then carries no records in either direction
+    cluster.run(10min);
+    const uint64_t terms = cluster.node(2).voter().promised().value - first.value;
+    CHECK((terms > 0 && terms < 20));
+}
+
 TEST_CASE("partitions: a short timeout degrades before the next heartbeat") {
     Config config = degrading(config_of(2, 1, 1));
     config.timing.degrade_after = 40ms;
