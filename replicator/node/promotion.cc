@@ -73,11 +73,6 @@ Member with_usable_keys(Member member, const PolledStatus& answer) {
     return member;
 }
 
-// A new member has no vote yet.
-bool has_vote(const failover::Config& config, const Member& member) {
-    return config.manual() || config.votes(member.key) || config.votes(member.old_key);
-}
-
 // A witness may have a later list of voters, which no node takes from it.
 bool may_grant(const failover::Config& config, const Member& member, const PolledStatus& answer) {
     if (config.manual()) return true;

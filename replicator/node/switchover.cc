@@ -85,8 +85,7 @@ std::vector<Member> running_members(const Site& site, Elections& elections) {
     std::vector<Member> members = elections.other_members();
     const failover::Config& config = elections.host()->list().config;
     std::erase_if(members, [&](const Member& member) {
-        if (!config.manual() && !config.votes(member.key) && !config.votes(member.old_key))
-            return true;
+        if (!config.manual() && !has_vote(config, member)) return true;
         if (member.witness)
             return elections.manual() || std::ranges::count(silent, member.key) != 0;
         return site.control.peer_at(member.endpoint).value_or(PeerReport{}).state !=

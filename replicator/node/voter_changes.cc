@@ -271,8 +271,7 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::N
         if (possible) return rotated;
         rotated = possible.error();
     }
-    std::erase_if(missing,
-                  [&](const Member& m) { return now.votes(m.key) || now.votes(m.old_key); });
+    std::erase_if(missing, [&](const Member& m) { return has_vote(now, m); });
     std::ranges::stable_sort(missing, {}, &Member::witness);  // commits may wait for a replica
     seeks_voters_.store(!missing.empty());
     for (const failover::Member& voter : now.members) {
@@ -520,7 +519,7 @@ Status Elections::force_voters(Epoch forced, const std::vector<Member>& answerin
     }
     // A node may have taken its new key from a list that has lost. It has kept its hard state.
     for (const Member& member : list_.nodes) {
-        if (config.votes(member.key) || config.votes(member.old_key)) continue;
+        if (has_vote(config, member)) continue;
         if (member.key == self_ || (answers(member.key) && voters_.config.votes(member.old_key)))
             config = with_voter(config, {}, voter_of(member, list_));
     }

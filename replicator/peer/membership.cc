@@ -18,8 +18,7 @@ namespace {
 // A removed node is cut off at once, and loses its vote only by an election.
 Status check_voters_can_elect(const MemberList& rest, const Member& removed) {
     const Result<failover::Config> config = config_of(rest);
-    if (!config || !(config->votes(removed.key) || config->votes(removed.old_key)))
-        return ok_status();
+    if (!config || !has_vote(*config, removed)) return ok_status();
     std::vector<NodeKey> voters = config->voters();
     const size_t leaving = std::erase_if(voters, [&](const NodeKey& voter) {
         return !failover::is_authority(voter) && rest.node_of(voter) == nullptr;

@@ -30,6 +30,10 @@ Result<failover::Config> config_of(const MemberList& list) {
     return list.voters.empty() ? failover::Config{} : failover::decode_config(list.voters);
 }
 
+bool has_vote(const failover::Config& config, const Member& member) {
+    return config.votes(member.key) || config.votes(member.old_key);
+}
+
 void show_list_write(const Layout& layout, const Status& outcome) {
     const std::string problem = "the member list is not stored: ";
     Result<Control> control = Control::open(layout.control(), true, false);
@@ -79,7 +83,7 @@ void PeerAuth::reload() {
 bool PeerAuth::is_voter() const {
     const Result<failover::Config> config = config_of(list_);
     const Member* self = list_.node_of(identity_->key());
-    return config && self != nullptr && (config->votes(self->key) || config->votes(self->old_key));
+    return config && self != nullptr && has_vote(*config, *self);
 }
 
 NodeKey PeerAuth::first_key_of(const NodeKey& key) const {

@@ -26,6 +26,8 @@ namespace tanist {
 
 // The voters of `list` and their rules. With manual failover there are none, and the id is zero.
 Result<failover::Config> config_of(const MemberList& list);
+// A vote belongs to a key, and a member in a rotation has two. A new member has no vote yet.
+bool has_vote(const failover::Config& config, const Member& member);
 
 // Reports a background write of the member list. The status shows a failure as its problem until a
 // write succeeds. The caller retries.
