@@ -39,8 +39,9 @@ Json failure(const Error& error) {
 void audit_answer(const Layout& layout, const OperatorCommand& command, const Json& answer) {
     if (command.dry_run) return;
     const std::string target = target_of(command);
+    const Errc code = text(answer, "code") == "unknown" ? Errc::unknown_outcome : Errc::refused;
     const Status outcome =
-        answer.value("done", false) ? ok_status() : refused(answer.value("error", "failed"));
+        flag(answer, "done") ? ok_status() : Error{code, answer.value("error", "failed")};
     audit_outcome(layout,
                   to_string(command.kind) + std::string(command.release ? " --release" : ""),
                   target.empty() ? layout.db : target, outcome, command.who);

@@ -232,7 +232,8 @@ Status Handover::begin_pause(PendingCommand& begun) {
 void Handover::finish(const Status& outcome) {
     if (!pending_) return;
     PendingCommand done = std::move(*std::exchange(pending_, std::nullopt));
-    audit_outcome(site_.layout, to_string(done.asked.kind), done.target, outcome, done.asked.who);
+    audit_outcome(site_.layout, to_string(done.asked.kind), done.target,
+                  done.unless_forced(outcome), done.asked.who);
     if (!outcome && elections_.manual()) {
         // A command that has failed must not take effect later.
         elections_.stop(false);

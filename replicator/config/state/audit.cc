@@ -47,7 +47,10 @@ Status audit(const Layout& layout, const AuditEntry& entry) {
 
 void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
                    const Status& outcome, const std::string& who) {
-    audit_or_warn(layout, {who, what, target, outcome ? "done" : outcome.error().message});
+    std::string said = outcome ? "done" : outcome.error().message;
+    if (!outcome && outcome.error().code == Errc::unknown_outcome)
+        said = std::string(to_string(Errc::unknown_outcome)) + ": " + said;
+    audit_or_warn(layout, {who, what, target, said});
 }
 
 void audit_or_warn(const Layout& layout, const AuditEntry& entry) {
