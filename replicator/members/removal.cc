@@ -18,8 +18,11 @@ std::string why_removed(const Layout& layout) {
     if (held && held->version != 0 &&
         (held->cluster != removal->cluster || held->is_later_than(*removal)))
         return "";
+    // Until a voter has lost its vote, it may have the only other copy of a confirmed commit.
+    const bool may_be_needed = has_voters(layout, held);
     // With keys, the node admits only the primary and the key that it knew.
-    return "this node was removed, and its cluster goes on without it; " +
+    return std::string("this node was removed, and its cluster goes on without it; ") +
+           (may_be_needed ? "when a primary no longer lists it among its voters, " : "") +
            (removal->has_keys() ? "stop it, and to use it again move " + layout.directory +
                                       " away and add it as a new node"
                                 : "stop it, or run `tanist members add` on the primary");
