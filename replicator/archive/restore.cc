@@ -325,7 +325,7 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     TANIST_TRY(refuse_newer_copies(layout, settings, keys, *chosen));
     if (whom != RestoreFor::replica) TANIST_TRY(refuse_former_node(layout, own, *chosen));
-    TANIST_TRY(remove_path(layout.db));
+    TANIST_TRY(remove_empty_database(layout.db));
     const auto set_up = [&](const std::string& copy) -> Status {
         if (chosen->origin.database.empty() && !layout.is_group() && TANIST_TRY(holds_pack(copy)))
             return of_group;

@@ -396,11 +396,6 @@ Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout)
     };
     if (std::ranges::none_of(*names, exists)) {
         TANIST_TRY(refuse_wals(layout));
-        // A program's open leaves an empty file.
-        for (const std::string& name : *names) {
-            TANIST_TRY(check_name(name));
-            TANIST_TRY(remove_path(layout.path_of(name)));
-        }
         TANIST_TRY(extract_all(api, layout.db, layout.root(), ""));
         return ok_status();
     }
@@ -422,8 +417,11 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
     const auto names = only.empty() ? opened->names() : std::vector{only};
     if (!names) return names;
     for (const std::string& name : *names) {
-        const std::string path = directory + "/" + name;
         TANIST_TRY(check_name(name));
+        TANIST_TRY(remove_empty_database(directory + "/" + name));  // a program's open leaves one
+    }
+    for (const std::string& name : *names) {
+        const std::string path = directory + "/" + name;
         TANIST_TRY(make_parents(directory, name));
         if (path_exists(path)) return refused(path + " exists already; move it away");
         TANIST_TRY(extract_named(*opened, name, {path}));

@@ -57,6 +57,9 @@ bool is_open_for_writing(int read_only_fd);
 bool is_open_elsewhere(int fd);  // the same, but for reading, too
 // True only if the file system proves that nobody has the file open, and it has no second name.
 bool is_unused(const std::string& path);
+// Makes way for a restore. Does nothing if the database is missing or has content.
+// refused: a program keeps the empty file open, and would delete the WAL of its successor.
+Status remove_empty_database(const std::string& path);
 
 // Reads without waiting for the data, by RWF_NOWAIT of preadv2(2). `out` is complete only with
 // `yes`. unknown: the file system cannot tell, as tmpfs and FUSE. The kernel may begin a readahead,

@@ -17,7 +17,9 @@
 #include <csignal>
 #include <ctime>
 
+#include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
+#include "replicator/os/event.h"
 
 namespace tanist {
 namespace {
@@ -78,6 +80,21 @@ bool is_unused(const std::string& path) {
     struct stat facts {};
     return file && ::fstat(file.get(), &facts) == 0 && facts.st_nlink == 1 &&
            try_lease(file.get(), F_WRLCK) == 0;
+}
+
+// A health check has the file open only for a moment.
+Status remove_empty_database(const std::string& path) {
+    constexpr int kTries = 50;
+    for (int tries = 0; tries < kTries; ++tries, pause_for(2ms)) {
+        const Result<FileStat> found = stat_path(path);
+        if (!found) return found.error().code == Errc::not_found ? ok_status() : found.error();
+        if (found->bytes != 0) return ok_status();
+        const OwnedFd file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+        if (!is_open_elsewhere(file.get())) return remove_path(path);
+    }
+    return refused(path +
+                   " is empty, and a program has it open; end that program, and start it "
+                   "after the restore");
 }
 
 // btrfs has no fixed number of inodes, and reports 0.
