@@ -244,11 +244,10 @@ Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
 
 // Precedence: the files beside the database < --config < environment < options. Only `archive =
 // "off"` ends archiving; omitting the setting does not. The same holds for encryption.
-Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arguments) {
-    const Result<Settings> given = apply_given(Settings(), arguments);
-    if (given && given->archive.location)
-        allow_environment_keys(given->archive.location_for(layout.db));
-    if (const auto authority = parse_authority_address(given ? given->failover.authority : ""))
+Result<Settings> gather_settings(const Layout& layout, Role role, const Settings& given,
+                                 Arguments& arguments) {
+    if (given.archive.location) allow_environment_keys(given.archive.location_for(layout.db));
+    if (const auto authority = parse_authority_address(given.failover.authority))
         allow_environment_keys(authority->bucket);
     if (arguments.engine) return apply_given(read_settings_with_rule(layout, role), arguments);
     Result<Settings> kept = apply_given(read_settings_with_archive_rule(layout, role), arguments);
@@ -523,8 +522,9 @@ Result<int> serve(Arguments& arguments) {
     TANIST_TRY(check_boot_id());
     TANIST_TRY(enter_place(arguments.db));
     const Layout layout(arguments.db);
-    NodeFile node = TANIST_TRY(find_node(layout));
-    Result<Settings> settings = gather_settings(layout, role_of_settings(node), arguments);
+    Result<Settings> settings = apply_given(Settings(), arguments);
+    NodeFile node = settings ? TANIST_TRY(find_served_node(layout, *settings)) : NodeFile{};
+    if (settings) settings = gather_settings(layout, role_of_settings(node), *settings, arguments);
     if (!settings) {
         const bool unsafe = settings.error().code == Errc::refused;
         return fail(settings.error(), unsafe ? kExitRefused : kExitUsage);

@@ -196,3 +196,36 @@ def a_database_that_comes_during_a_restore_is_no_successor_in_the_archive(lab):
     assert not restore_beside(lab, lambda: create(A, 9))
     start(lab, 'a', '--archive', 'archive'), lab.wait_archived(A)
     assert 'unrelated' in str(lab.tanist('restore', 'archive', 'out.db'))
+
+
+def lose_machine(lab, node):
+    """Only the archive is left, and a program has opened the missing database. Returns the daemon's options."""
+    create(A, 1), lab.must('init', node), (start if node == A else type(lab).start)(lab, 'a', '--archive', 'archive')
+    lab.wait_archived(node), lab.stop('a'), shutil.rmtree('a'), os.mkdir('a'), run(A, 'SELECT 1')
+    return '--db', node, '--archive', 'archive', '--restore-if-missing', 'true'
+
+
+def restores_after_the_close(lab, node):
+    options = lose_machine(lab, node)
+    with contextlib.closing(sqlite3.connect(A)):
+        assert 'a program has it open' in lab.refusal(*options)
+    daemon = lab.spawn_on('a', [lab.build + '/tanistd', *options], 'a.log')
+    assert 'ready' in daemon.stdout.readline() and values(A) == [1]
+
+
+@case
+def a_restore_waits_for_the_close_of_an_older_empty_file(lab):
+    restores_after_the_close(lab, A)
+
+
+@case
+def a_groups_restore_waits_for_the_close_of_an_older_empty_file(lab):
+    restores_after_the_close(lab, 'a')
+
+
+@case
+def a_start_with_wrong_options_leaves_a_moved_replicas_directory_in_place(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), shutil.copytree('b', 'c', ignore=shutil.ignore_patterns('*.sock', 'chime')), shutil.rmtree('b')
+    for options in (), NOWHERE, ('--listen', 'tcp://127.0.0.1:*', '--keep', 'long'):
+        assert lab.refusal('--db', 'c/x.db', *options) and glob.glob('c/x.db-tanist*') == ['c/x.db-tanist']
+    lab.must('init', '--keep', 'c/x.db')

@@ -1,6 +1,7 @@
 #include "replicator/node/role/first_start.h"
 
 #include "replicator/archive/restore.h"
+#include "replicator/config/trust.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
@@ -95,6 +96,18 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
 }
 
 }  // namespace
+
+Result<NodeFile> find_served_node(const Layout& layout, const Settings& given) {
+    TANIST_TRY(check_directory(layout.db, layout.directory));
+    const Result<NodeFile> node = read_node_file(layout.node());
+    const bool follows = node && (node->role == Role::replica || node->role == Role::witness);
+    if (follows && TANIST_TRY(is_copy(layout, *node))) {
+        if (given.listen.empty() && !given.archive.restore_if_missing)
+            TANIST_TRY(refuse_copy(layout, *node));
+        TANIST_TRY(check_endpoints(layout, given));
+    }
+    return find_node(layout);
+}
 
 Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Settings& settings,
                                  const NewNode& wanted) {
