@@ -361,7 +361,12 @@ std::string Cluster::promote_any(int not_on) {
         [&] {
             for (int node = 0; node < kNodes; ++node) {
                 if (node == not_on || !daemon_runs(node)) continue;
-                const CommandEnd end = tanist(node, "promote " + path(node) + " --yes");
+                const std::string promote = "promote " + path(node) + " --yes";
+                CommandEnd end = tanist(node, promote);
+                // The lost primary has announced commits that no replica got, so none was
+                // confirmed.
+                if (end.text.find("more commits when it was last heard") != std::string::npos)
+                    end = tanist(node, promote + " --force --accept-loss --assert-fenced old");
                 if (end.code == 0) return true;
                 refused += name(node) + ": " + end.text;
             }
