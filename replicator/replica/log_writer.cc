@@ -143,8 +143,10 @@ void LogWriter::report_appended(const RecordHeader& header) {
 }
 
 void LogWriter::handle(receiver_action::AppendBegin& command) {
-    // Records before a long record must not wait until the long one is durable.
-    if (!failed_ && command.header.payload_bytes > kPublishWritten) publish_durable();
+    // Records before a long record must not wait until the long one is durable. And if this thread
+    // is the slowest, the credit ends nearly every batch inside a record.
+    if (!failed_ && (sync_is_due_ || command.header.payload_bytes > kPublishWritten))
+        publish_durable();
     taken_bytes_ = 0;
     begin(command.header);
 }
@@ -269,6 +271,7 @@ void LogWriter::applies_now() {
 
 // True: more records are durable than before.
 bool LogWriter::make_durable() {
+    sync_is_due_ = appended_ && open_;
     if (!appended_ || open_) return false;
     Status synced = sync_appended();
     if (!synced) fail(synced.error());

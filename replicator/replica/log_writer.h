@@ -75,6 +75,7 @@ class LogWriter {
     bool failed_ = false;          // everything is ignored until the receiver abandons
     bool open_ = false;            // a record is between begin and finish
     bool appended_ = false;        // some records are not yet durable
+    bool sync_is_due_ = false;     // a batch has ended inside a record, so it was not synced
     bool keep_is_due_ = false;     // keep_sync_log() failed and will be tried again
     uint64_t taken_bytes_ = 0;     // of the record being appended, not yet reported
     uint64_t unsynced_bytes_ = 0;  // of the records appended since the last sync
