@@ -360,8 +360,10 @@ bool Applier::waits_for_readers(Nanos longest) {
 Status Applier::settle() {
     if (syncing_ || waits_for_ || settled_ == applied_) return make_durable();
     if (intent_.fsync_failed()) TANIST_TRY(make_durable());
-    TANIST_TRY(checkpoint_if_longer_than(1));
-    TANIST_TRY(make_durable());
+    const Status written_back = checkpoint_if_longer_than(1);
+    // What is durable in the WAL may leave the log, and that makes room for the checkpoint.
+    if (written_back || written_back.error().code == Errc::no_space) TANIST_TRY(make_durable());
+    TANIST_TRY(written_back);
     const Status emptied = writer_.empty_wal(Nanos(0));
     if (!emptied && emptied.error().code != Errc::busy) return emptied;
     settled_ = applied_;

@@ -175,6 +175,7 @@ class Log {
     // the log meets bytes_max and has fewer segments than after the last call.
     Result<Lsn> retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable = Lsn(UINT64_MAX),
                        Instant until = {INT64_MAX});
+    Status drop_spares();  // removes the files that retain() has kept for reuse
     // The last record that retain() must drop to meet bytes_max. Zero: none.
     Lsn excess_end() const;
     // A copy is taking the records from `lsn` on. If some are larger than a segment, the largest

@@ -211,6 +211,8 @@ Status Log::State::drop_torn(const FoundLog& found) {
 }
 
 // Spares may hold plain records from before the log was sealed.
+Status Log::drop_spares() { return state_->drop_spares(); }
+
 Status Log::State::drop_spares() {
     for (const std::string& spare : spares) TANIST_TRY(remove_path(path(spare)));
     spares.clear();

@@ -442,8 +442,10 @@ void ApplyLoop::maintain(bool idle) {
     Status maintained = maintain_pause_.run([&] {
         return settles ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
     });
+    shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
     if (!maintained) {
         if (maintained.error().code == Errc::busy) return;
+        if (maintained.error().code == Errc::no_space) shared_.apply_lacks_room.store(true);
         const bool is_lost = maintained.error().code == Errc::corrupt && intent_.fsync_failed();
         tries_with_loss_ = is_lost ? tries_with_loss_ + 1 : 0;
         if (tries_with_loss_ >= kTriesWithLoss) {
@@ -465,7 +467,6 @@ void ApplyLoop::maintain(bool idle) {
     maintain_failed_ = false;
     if (settles && std::exchange(owes_settle_, false))
         shared_.control.set_problem(Topic::checkpoint, "");
-    shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }
 
 void ApplyLoop::handle(apply_command::Apply&) {}
@@ -554,6 +555,7 @@ void ApplyLoop::apply_what_is_due() {
 // for, so that operator decides.
 void ApplyLoop::apply_failed(const Error& error, Lsn target) {
     Log& log = *shared_.log;
+    if (error.code == Errc::no_space) shared_.apply_lacks_room.store(true);
     reader_ = log.reader();  // the old reader may have cached a bad read
     if (error.code == Errc::corrupt && log_checks_.allows(boot_now()))
         static_cast<void>(log.check(applier_->applied().position.lsn.next(), target.next()));

@@ -319,11 +319,14 @@ void LogWriter::retain() {
     // If the primary is lost, this node archives what the primary had not archived.
     const bool archives =
         shared_.settings.archive.location || !shared_.settings.archive.command.empty();
-    // Until the log has a record of the primary's own epoch, it may have older records that the
-    // primary lacks. They must be saved first (tail_check.h). The log does not grow before that.
-    const bool settled = log.end().position.epoch.value >= shared_.control->epoch.load();
+    // Until the present primary has continued this log, it may have records that the primary
+    // lacks. They must be saved first (tail_check.h).
+    const bool settled = std::max(log.end().position.epoch, shared_.continued_in.load()).value >=
+                         shared_.control->epoch.load();
     const bool may_drop = settled && !installs && in_database.value != 0;
-    const uint64_t keep = shared_.settings.segment_bytes() * 4;
+    // Applied records and spare segments only save work, so they give way to the database.
+    const bool gives_room = shared_.apply_lacks_room.exchange(false);
+    const uint64_t keep = gives_room ? 0 : shared_.settings.segment_bytes() * 4;
     if (may_drop) {
         const Instant until = boot_now() + kRetainLongest;
         const Lsn first = log.stat().first;
@@ -333,6 +336,7 @@ void LogWriter::retain() {
                 Topic::retention, kept ? "" : "log retention failed: " + kept.error().message);
         if (boot_now() >= until) retention_.reset();  // goes on after the next batch
     }
+    if (gives_room) static_cast<void>(log.drop_spares());  // the next failed apply asks again
     LogStat stat = log.stat();
     // The last record alone is no backlog: it may need the next one to be settled. A late replica
     // has its backlog on purpose, and applies a little at a time.
@@ -353,7 +357,7 @@ Status LogWriter::check_room() const {
     if (!room || *room >= 2 * bytes) return ok_status();
     return Error{Errc::no_space,
                  "the log has " + size_text(bytes) +
-                     " of unapplied commits, and takes more only while twice as much is free; "
+                     " with unapplied commits, and takes more only while twice as much is free; "
                      "make room on the disk of " +
                      shared_.layout.log()};
 }

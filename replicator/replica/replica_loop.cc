@@ -282,7 +282,13 @@ void ReplicaLoop::act(receiver_action::AppendImages& action) {
     to_store_.push_back(std::move(action));
 }
 
+void ReplicaLoop::act(receiver_action::AppendFinish& action) {
+    shared_.continued_in.store(shared_.node.epoch, std::memory_order_relaxed);
+    to_store_.push_back(std::move(action));
+}
+
 void ReplicaLoop::act(receiver_action::AppendRun& action) {
+    if (action.kept > 0) shared_.continued_in.store(shared_.node.epoch, std::memory_order_relaxed);
     action.frame = frame_;
     to_store_.push_back(std::move(action));
 }

@@ -38,6 +38,7 @@ class ReplicaLoop {
     void act(receiver_action::PersistEpoch& action);
     void act(receiver_action::AppendPart& action);
     void act(receiver_action::AppendImages& action);
+    void act(receiver_action::AppendFinish& action);
     void act(receiver_action::AppendRun& action);
     void act(receiver_action::CommittedUpTo& action);
     void act(receiver_action::BeginSyncLog& action);

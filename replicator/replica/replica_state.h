@@ -86,12 +86,14 @@ struct ReplicaShared {
     std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
-    std::atomic<bool> fsync_failed{false};  // apply writes: see Intent
-    std::atomic<bool> unreadable{false};    // apply writes: the database has a bad block
-    std::atomic<bool> damaged{false};       // apply writes: see ReplicaCondition::Data
-    std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()
-    std::atomic<bool> promoted{false};      // apply the whole log, settled or not
-    std::atomic<bool> differs{false};       // see status/differences.h
+    std::atomic<Epoch> continued_in{};  // net writes: the last epoch whose primary sent a record
+    std::atomic<bool> apply_lacks_room{false};  // apply sets it, and store clears it
+    std::atomic<bool> fsync_failed{false};      // apply writes: see Intent
+    std::atomic<bool> unreadable{false};        // apply writes: the database has a bad block
+    std::atomic<bool> damaged{false};           // apply writes: see ReplicaCondition::Data
+    std::atomic<bool> may_show_all{false};      // apply writes: see Applier::waits_for()
+    std::atomic<bool> promoted{false};          // apply the whole log, settled or not
+    std::atomic<bool> differs{false};           // see status/differences.h
     void set_differs(bool found);
     void refresh_differs();                 // repeats a failed write, and follows the files
     std::atomic<bool> held{false};          // apply nothing, by order of an operator

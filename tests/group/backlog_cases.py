@@ -160,3 +160,35 @@ def a_commit_above_the_limit_stays_until_the_archive_has_it(lab):
     os.symlink('/store/*', 'hang'), commit_more_than_the_limit(lab, db := lab.waiting(A, 'async')), os.remove('hang'), lab.wait_archived(A)
     assert lab.must('status', A)['archive']['lost'] == 0
     eventually(lambda: lab.must('status', A)['log']['bytes'] < 1 << 20)
+
+
+def grow_and_rewrite(db, megabytes):
+    db.executescript('CREATE TABLE more(b);' + 'INSERT INTO more VALUES(randomblob(1000000));' * 16), rewrite(db, megabytes)
+
+
+@case
+def a_replica_with_a_slow_disk_confirms_records_while_more_arrive(lab):
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        set_up(lab)
+    with lab.hanging_thread('b', 'store'):
+        os.symlink('.log', 'slow'), grow_and_rewrite(lab.connect(A), 90)
+    seen = set()
+    eventually(lambda: seen.add(lab.must('status', B)['log']['durable']) or max(seen) > 100)
+    assert any(20 < lsn < 90 for lsn in seen), seen
+
+
+@case
+def a_checkpoint_that_lacks_room_gets_that_of_the_applied_records(lab):
+    lab.small_disk('b'), set_up(lab, '--log-bytes-max', '8MiB'), lab.must('hold', B), grow_and_rewrite(lab.connect(A), 47)
+    eventually(lambda: lab.must('status', B)['log']['durable'] > 65), lab.must('hold', B, '--release')
+    become_equal('a', 'b'), eventually(lambda: not lab.problems(B))
+
+
+@case
+def records_of_an_earlier_epoch_leave_the_log_of_a_replica_that_catches_up(lab):
+    lab.small_disk('b'), set_up(lab), start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c'), lab.stop('b')
+    with contextlib.closing(lab.waiting(A, 'applied:1')) as db:
+        grow_and_rewrite(db, 90)
+    lab.kill('a'), lab.must('promote', 'c/x.db', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+    start(lab, 'b', '--log-bytes-max', '8MiB'), become_equal('c', 'b')
+    assert open('b.log').read().count('the sync is installed') == 1
