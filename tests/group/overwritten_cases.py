@@ -261,3 +261,18 @@ def the_status_names_a_file_that_a_reader_has_checkpointed(lab):
     eventually(lambda: insert(db, 2) or run(B, 'PRAGMA wal_checkpoint') or 'written x.db' in lab.must('status', 'b')['notice'])
     lab.stop('b'), lab.start('b'), insert(db, 3)
     assert 'x.db' not in lab.must('status', 'b')['notice']
+
+
+@case
+def no_program_joins_a_former_wal_that_a_groups_daemon_has_seen(lab):
+    db = open_in_a_group(lab)
+    os.rename('other', A), db.close(), eventually(lambda: 'stays locked' in str(lab.databases('a')))
+    assert 'locked' in failure(sqlite3.connect(A, timeout=0), 'SELECT * FROM t')
+    os.remove(A + '-wal'), shows(B, 7), insert(lab.waiting(A, 'applied:1'), 8), shows(B, 7, 8)
+
+
+@case
+def a_former_wal_is_joined_if_its_file_comes_back(lab):
+    db = open_in_a_group(lab)
+    os.link(A, 'former'), os.rename('other', A), db.close(), eventually(lambda: 'stays locked' in str(lab.databases('a')))
+    os.rename('former', A), eventually(lambda: not lab.problems('a')), insert(lab.waiting(A, 'applied:1'), 3), shows(B, 1, 2, 3)

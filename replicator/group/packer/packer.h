@@ -98,6 +98,7 @@ class Packer {
         bool has_commits = false;     // only chooses the queue, and the limit of jobs
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
+        File former_wal_lock;         // see refuse_former_wal()
         Instant touched_at;
         Instant changed_at;      // the same, but a repeated request is no change
         Instant bypassed_at;     // the last write past SQLite

@@ -92,6 +92,21 @@ Result<bool> is_beside_former_wal(const std::string& path, const FilePlace& know
     return header && header->salt == known.wal.salt;
 }
 
+// If no program uses that WAL, the next one would join it to the new file. So `lock` keeps all
+// programs out. Only the operator knows whether the new file is an exact copy, which needs the WAL.
+Status refuse_former_wal(FileView& view, File& lock) {
+    if (!lock.is_open() || !lock.is_in_place()) {
+        lock.close();
+        if (view.refresh() || !view.is_left_over()) return ok_status();
+        view.close();
+        Result<File> file = File::open_unchecked(view.path(), File::Mode::write);
+        if (file && try_lock(*file, kDatabaseLocks, LockKind::exclusive)) lock = std::move(*file);
+    }
+    return corrupt(view.path() +
+                   "-wal is of the former file, so the database stays locked; move that -wal away, "
+                   "and keep it: it may have confirmed commits");
+}
+
 void report_former_wal(Control& control, const std::string& name) {
     const std::string sentence = name +
                                  " was replaced beside its former -wal; if SQLite joins both, the "
@@ -275,11 +290,9 @@ Status Packer::refresh(const std::string& name, Work& work) {
         TANIST_TRY(is_beside_former_wal(view.path(), ledger_.get(name).place))) {
         if (now - work.failing_since >= kRecoverAfter && !std::exchange(work.has_former_wal, true))
             report_former_wal(control_, name);
-        if (!view.refresh() && view.is_left_over())
-            return corrupt(view.path() +
-                           "-wal is of the former file; move it away before a program opens the "
-                           "database, and keep it: it may have confirmed commits");
+        TANIST_TRY(refuse_former_wal(view, work.former_wal_lock));
     }
+    work.former_wal_lock.close();
     const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
     const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
     const bool starves = busy_for >= (view.is_left_over() ? kRecoverAfter : kPinAfter);
