@@ -49,7 +49,9 @@ void Leader::begin(const Token& token) {
     attempt_ = 0;
     may_have_rival_ = stored_.id.announces_list() && stored_.id.epoch > config_.id.epoch;
     // If only the authority voted, the replica has been missed for more than a promise already.
-    const bool alone = token.grants.size() == 2 && token.has_authority();
+    // If this node's last term had degraded fully, it has waited for the replicas then.
+    const bool alone = (token.grants.size() == 2 && token.has_authority()) ||
+                       (token.terms.kind == VoteKind::again && stored_.k == 0);
     blocked_since_ = alone ? now_ + -context_.degrade_after : now_;
     awaited_ = log_.end.position.lsn.next();
     next_renew_ = now_;

@@ -83,6 +83,19 @@ TEST_CASE("partitions: a primary that hears nobody stores no degrade, so the rep
     CHECK(cluster.is_open(1 - old));
 }
 
+TEST_CASE("partitions: a degraded primary that is elected again waits for no second timeout") {
+    Config config = degrading(config_of(2, 1, 1));
+    config.timing.degrade_after = 1min;
+    Partitioned cluster(config, 0, true);
+    const int old = cluster.primary();
+    cluster.cut[1 - old] = true;
+    cluster.append(old, cluster.node(old).leader().epoch().value);
+    cluster.run(2min);
+    cluster.restart_in_process(old);
+    cluster.run(20s);
+    CHECK(cluster.is_open(old));
+}
+
 TEST_CASE("partitions: an elected node that cannot open gives way ever less often") {
     Partitioned cluster(config_of(2, 1, 1), 0, true);
     const int old = cluster.primary();
