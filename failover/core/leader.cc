@@ -162,7 +162,7 @@ bool Leader::may_renew(const NodeKey& voter) const {
 }
 
 bool Leader::may_get_lease_with(const NodeKey& voter) const {
-    if (barrier_ == Lsn(0) || now_ < renews_since_ + timing_.lease) return true;
+    if (is_new()) return true;
     std::vector<NodeKey> silent = unanswering();
     std::erase(silent, voter);
     return 2 * silent.size() < config_.members.size();

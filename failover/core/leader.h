@@ -95,6 +95,8 @@ class Leader : NodePart {
     std::vector<NodeKey> renewing(Instant at) const;  // the voters that support the lease
     std::vector<NodeKey> suspects() const;            // the voters that keep sending EndAsk
     std::vector<NodeKey> unanswering() const;  // the other voters that did not answer for a lease
+    // The voters have had less than a lease to answer.
+    bool is_new() const { return barrier_ == Lsn(0) || now_ < renews_since_ + timing_.lease; }
     // Whether the voters that answer are a majority, if `voter` is among them. True for a new
     // leader.
     bool may_get_lease_with(const NodeKey& voter) const;

@@ -321,6 +321,7 @@ NodeView Node::view() const {
     view.progress = context_.progress;
     view.announced = leader_.announced();
     view.may_have_rival = leader_.may_have_rival();
+    view.is_new_leader = leader_.is_new();
     view.suspect_voters = leader_.suspects();
     if (leader_.active()) view.unanswering_voters = leader_.unanswering();
     view.voters_not_storing = leader_.not_storing();

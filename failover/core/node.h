@@ -111,6 +111,7 @@ struct NodeView {
     Instant progress{0};          // see NodeContext
     uint64_t announced = 0;       // the AnnounceList::attempt that may make a list; zero: none
     bool may_have_rival = false;  // a list was announced after this leader's, and before its term
+    bool is_new_leader = false;   // see Leader::is_new()
     std::vector<NodeKey> suspect_voters;      // as far as this leader knows
     std::vector<NodeKey> unanswering_voters;  // see Leader::unanswering()
     std::vector<NodeKey> voters_not_storing;  // see Leader::not_storing()

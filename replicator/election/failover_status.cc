@@ -189,6 +189,7 @@ std::string why_unheard(const FailoverFacts& facts) {
     const Member* self = facts.list.find(facts.self);
     const Instant now = boot_now();
     if (!facts.leaderless || now < facts.view.lease_until || self == nullptr) return "";
+    if (facts.view.is_new_leader) return "";
     for (const NodeKey& voter : facts.view.unanswering_voters) {
         const Instant heard = facts.link.heard_at(voter);
         if (heard.ns == 0 || now - heard > kListArrivesWithin) continue;
