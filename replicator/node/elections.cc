@@ -559,6 +559,8 @@ Result<Member> Elections::successor(const std::string& name, const IsReady& is_r
         if (said.held && !later)
             later =
                 refused(member.name + " is held; first run `tanist hold --release DATABASE` there");
+        if (said.reached && !said.late && !said.held && (said.suspect || !said.whole) && !later)
+            later = Error{Errc::busy, member.name + "'s copy is not complete yet; see its status"};
         if (!said.reached || !said.whole || said.late || said.suspect ||
             (manual() && said.key.empty()))
             continue;

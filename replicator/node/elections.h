@@ -78,6 +78,7 @@ class Elections {
     std::vector<Member> other_members() { return list().others(self_); }
     const NodeKey& self() const { return self_; }
     // Finds the successor by name or endpoint. An empty name selects the best candidate.
+    // busy: a replica follows, and may soon be a candidate.
     using IsReady = std::function<bool(const PolledStatus&)>;
     Result<Member> successor(const std::string& name, const IsReady& is_ready);
 

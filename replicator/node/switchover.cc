@@ -266,6 +266,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
         }
         return refused(why);
     };
+    if (!found && found.error().code == Errc::busy) return begun.not_yet(found.error().message);
     if (!found && asked.to.empty()) return refuse_for_absent(found.error().message);
     const Member target = TANIST_TRY(std::move(found));
     const Member* voter = elections_.host()->list().at(target.endpoint);

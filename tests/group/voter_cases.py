@@ -319,3 +319,10 @@ def voters_take_no_member_beyond_their_limit(lab):
     a, *_ = elect(lab, 'abc', 'durable:1')
     said = [lab.tanist('members', 'add', a, lab.endpoint(f'w{index}'), '--witness') for index in range(30)]
     assert 'error' not in said[-2] and 'at most 32 members' in str(said[-1])
+
+
+@case
+def a_switchover_waits_for_a_replica_that_is_suspect_for_a_moment(lab):
+    a, b, _ = elect(lab, 'abw', 'durable:1')
+    lab.kill(b), os.remove(b + '/.group-tanist/ballot'), lab.start(b), lab.streams(a), lab.must('switchover', a)
+    assert lab.leader() == b
