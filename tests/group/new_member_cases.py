@@ -116,3 +116,10 @@ def a_member_without_a_vote_that_was_removed_does_not_take_the_voters_for_lost(l
     keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: all(voters(lab, node) == 3 for node in 'abc'))
     lab.must('pause', a := lab.leader()), lab.start('d'), lab.add(a, 'd'), lab.streams(a, 3), lab.kill('d')
     lab.must('members', 'remove', a, 'd'), lab.start('d'), way_on(lab, 'd', 'whether this node was removed')
+
+
+@case
+def a_removed_voter_is_told_to_run_until_it_has_lost_its_vote(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: all(voters(lab, node) == 3 for node in 'abc'))
+    gone = 'b' if (leader := lab.leader()) == 'c' else 'c'
+    lab.must('members', 'remove', leader, gone), eventually(lambda: 'among its voters, stop it' in lab.problems(gone))

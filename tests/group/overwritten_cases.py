@@ -97,7 +97,7 @@ def a_former_wal_that_cannot_be_read_is_not_joined(lab):
 @case
 def a_groups_notice_of_a_former_wal_outlasts_that_wal(lab):
     db = open_in_a_group(lab)
-    os.rename('other', A), eventually(lambda: FORMER_WAL in notice(lab)), db.close(), become_equal('a', 'b')
+    os.rename('other', A), eventually(lambda: FORMER_WAL in notice(lab)), db.close(), os.remove(A + '-wal'), shows(B, 7)
     assert FORMER_WAL in notice(lab)
 
 
@@ -267,7 +267,7 @@ def the_status_names_a_file_that_a_reader_has_checkpointed(lab):
 def no_program_joins_a_former_wal_that_a_groups_daemon_has_seen(lab):
     db = open_in_a_group(lab)
     os.rename('other', A), db.close(), eventually(lambda: 'stays locked' in str(lab.databases('a')))
-    assert 'locked' in failure(sqlite3.connect(A, timeout=0), 'SELECT * FROM t')
+    assert failure(sqlite3.connect(A, timeout=0), 'SELECT * FROM t') == sqlite3.SQLITE_BUSY
     os.remove(A + '-wal'), shows(B, 7), insert(lab.waiting(A, 'applied:1'), 8), shows(B, 7, 8)
 
 

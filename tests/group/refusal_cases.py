@@ -147,6 +147,7 @@ def a_forced_promotion_that_has_dropped_the_voters_may_have_happened(lab):
     with lab.write_lock(b + '/.group'):
         error = lab.tanist('promote', b, '--force', '--accept-loss', '--assert-fenced', a, '--yes')['error']
     assert error['code'] == 'outcome unknown' and lab.leader() == b
+    assert 'outcome unknown' in open(b + '/.group-tanist/audit.log').read()
 
 
 @case
