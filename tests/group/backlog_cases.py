@@ -174,7 +174,7 @@ def a_replica_with_a_slow_disk_confirms_records_while_more_arrive(lab):
         os.symlink('.log', 'slow'), grow_and_rewrite(lab.connect(A), 90)
     seen = set()
     eventually(lambda: seen.add(lab.must('status', B)['log']['durable']) or max(seen) > 100)
-    assert any(20 < lsn < 90 for lsn in seen), seen
+    assert len(seen) > 10, seen  # a sync for each window of 8 MiB
 
 
 @case
