@@ -5,6 +5,7 @@
 
 #include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
@@ -23,7 +24,10 @@ std::string disk_of(const std::string& root) {
     const Result<FileStat> own = stat_path(root);
     const Result<FileStat> parent = stat_path(directory_of(root));
     const bool has_own_device = own && parent && own->device != parent->device;
-    return birth_of((has_own_device ? root : directory_of(root)) + "/.");
+    const std::string directory = (has_own_device ? root : directory_of(root)) + "/.";
+    const std::string birth = birth_of(directory);
+    const Result<std::string> volume = volume_of(directory);
+    return birth.empty() || !volume ? birth : birth + *volume;
 }
 
 // Only the store's own directory is created, never its parent: that may be on a disk that is not
@@ -138,8 +142,9 @@ class DirectoryStore final : public Store {
             }
         } else if (!bytes) {
             return bytes.error();
-        } else if (noted == root_ + "\n" + disk + "\n") {
-            return ok_status();  // an earlier version wrote no way
+        } else if (const std::string start = root_ + "\n" + disk.substr(0, disk.find('@'));
+                   noted == start + "\n" || noted == start + way) {
+            return ok_status();  // an earlier version wrote no way, or no volume
         } else if (noted.starts_with(root_ + "\n") || noted.ends_with(way) ||
                    (std::ranges::count(noted, '\n') < 2 && path_exists(disk_note_))) {
             return Error{Errc::io, root_ +

@@ -396,3 +396,13 @@ def the_doctor_passes_no_restore_that_gives_the_data_of_a_booted_clone(lab):
 def the_doctor_warns_of_a_keep_below_the_one_that_was_taken_over(lab):
     with_two_bases(lab, 'bc'), lab.stop('c'), start(lab, 'c', '--keep', '60d'), lab.must('switchover', 'a/x.db', '--to', lab.endpoint('b'))
     eventually(lambda: commit(lab, 'b', 2) and 'has keep = 60d' in str(lab.tanist('doctor', 'b/x.db')))
+
+
+@case
+def no_archive_begins_on_a_disk_of_the_same_age(lab):
+    for disk in '1.img', '2.img':
+        subprocess.run(['/sbin/mkfs.ext4', '-q', disk, '64M'], env={'E2FSPROGS_FAKE_TIME': '1700000000'}, stdout=subprocess.DEVNULL)
+    lab.mount('backup', '-o', 'loop', '1.img'), create('a/x.db'), lab.must('init', 'a/x.db')
+    lab.serve('a', '--db', 'a/x.db', '--archive', 'backup/app'), lab.wait_archived('a/x.db'), lab.stop('a')
+    subprocess.run(['umount', 'backup'], check=True), lab.mount('backup', '-o', 'loop', '2.img')
+    lab.serve('a', '--db', 'a/x.db'), has_problem(lab, 'a', 'mount the disk')
