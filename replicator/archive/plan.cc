@@ -8,6 +8,9 @@
 namespace tanist {
 namespace {
 
+// A base is dated when it is complete. Commits go on meanwhile, and its replica may lag.
+constexpr std::chrono::minutes kBaseDatedWithin{5};
+
 struct RecordMark {
     ArchivePoint point;
     UtcTime time;
@@ -106,7 +109,8 @@ class Planner {
         if (!unread.empty())
             chosen.remarks.push_back("A later file matters only if a clock was wrong: " + unread);
         // A quiet database gets a base long after its last record.
-        if (chosen.base.time > wanted && chosen.base.last.position != chosen.target)
+        if (chosen.base.time - kBaseDatedWithin > wanted &&
+            chosen.base.last.position != chosen.target)
             chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
         // A successor that has just synced continues no file, so the discarded tail is no branch.
         for (const Timeline* next = timelines_.data(); next != timeline; ++next) {
