@@ -198,6 +198,11 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                 : nullptr;
         if (other != last && doubt != nullptr) return refuse_choice(doubt, *last, *other);
     }
+    const HistorySpan& newest = *std::ranges::max_element(spans, {}, &HistorySpan::ended);
+    if (position && newest.ended > last->ended) {
+        return refuse_choice("a later cluster may have that position, and not have archived it",
+                             *last, newest);
+    }
     // If a history has expired and its machine boots again, it begins anew after its descendants.
     for (const HistorySpan& child : spans) {
         if (child.origin.parent != last->history.group() || &child == last ||
@@ -206,6 +211,14 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
         return refuse_choice("a former cluster has written to this archive again", *last, child);
     }
     return last;
+}
+
+const HistorySpan* successor_of(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
+    const Roots roots(spans);
+    const auto next = std::ranges::find_if(spans, [&](const HistorySpan& span) {
+        return span.has_base && span.origin.began > own.ended && roots.of(span) == roots.of(own);
+    });
+    return next == spans.end() ? nullptr : &*next;
 }
 
 Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpan& chosen,

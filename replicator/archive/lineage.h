@@ -42,6 +42,8 @@ std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
 // has a base. refused: the choice is ambiguous. Requires: `spans` is not empty. Pure.
 Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                           const RestoreTarget& target);
+// The first related history with a base that began after `own` had ended, or null. Pure.
+const HistorySpan* successor_of(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 // refused: `chosen` is of another path, and `database` may have a history of its own. The archive
 // does not show whether the database has moved there, or whether that is only a copy. Pure.
 Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpan& chosen,

@@ -1,4 +1,5 @@
 """Which of the histories in one archive a restore takes."""
+import datetime
 import re
 import shutil
 
@@ -305,3 +306,45 @@ def an_empty_file_does_not_keep_a_restored_replica_from_beginning_a_group(lab):
     lose_archived_group(lab), shutil.rmtree('a'), os.mkdir('a'), lab.serve('a', '--db', 'a/', *filling(lab)), lab.stop('a')
     os.makedirs('a/t', exist_ok=True), pathlib.Path('a/t/x.db').touch(), shutil.rmtree('a/.group-tanist'), lab.must('init', 'a')
     assert values('a/t/x.db') == [1]
+
+
+@case
+def a_position_that_is_not_archived_yet_gives_no_state_of_an_earlier_history(lab):
+    set_up(lab), commit(lab, 'a', *range(8)), lose(lab, 'a'), lab.daemon('a/x.db', *filling(lab)), lab.wait_archived('a/x.db')
+    insert(db := lab.connect('a/x.db'), 8), insert(db, 9)
+    position, = db.execute('SELECT tanist_position()').fetchone()
+    assert 'right one' in lab.tanist('restore', 'archive', 'out.db', '--to-position', position)['error']['message']
+
+
+def begin_before_a_mistake(lab):
+    set_up(lab), (good := commit(lab, 'a', 1)), commit(lab, 'a', 666), lose(lab, 'a')
+    lab.must('restore', 'archive', 'a/x.db', '--to-position', good), lab.must('init', 'a/x.db')
+
+
+def time_of_a_commit(lab, value):
+    insert(db := lab.connect('a/x.db'), value), db.execute('SELECT tanist_position()')
+    return (datetime.datetime.now(datetime.UTC) + datetime.timedelta(milliseconds=1)).isoformat()
+
+
+@case
+def a_time_before_a_history_reached_the_store_gives_that_history(lab):
+    begin_before_a_mistake(lab), os.rename('archive', 'away'), open('archive', 'w').close(), start(lab, 'a')
+    then = time_of_a_commit(lab, 2)
+    os.remove('archive'), os.rename('away', 'archive'), lab.wait_archived('a/x.db')
+    assert restored(lab, '--to-time', then) == [1, 2]
+
+
+@case
+def a_time_between_two_histories_names_the_later_one(lab):
+    begin_before_a_mistake(lab), lab.serve('a', '--db', 'a/x.db'), (then := time_of_a_commit(lab, 2))
+    lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(3)'), start(lab, 'a'), lab.wait_archived('a/x.db')
+    assert 'That history has ended' in str(lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks'])
+
+
+@case
+def a_base_of_a_replica_blames_no_clock(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), start(lab, 'b', '--base-every', '1s'), lab.add('a/x.db', 'b')
+    start(lab, 'a', '--base-every', '1s'), lab.wait_archived('a/x.db'), (times := [])
+    while len(lab.must('restore', '--list', 'archive')['histories'][0]['bases']) < 2:
+        times.append(time_of_a_commit(lab, 1)), lab.wait_archived('a/x.db')
+    assert not any('clock' in str(lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks']) for then in times[::4])

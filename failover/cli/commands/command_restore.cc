@@ -160,6 +160,30 @@ Result<RestorePlan> plan_dry_run(const HistoryFolder& history, const RestoreTarg
     return plan;
 }
 
+// A history's origin is dated when it reaches the store, so that history may have earlier records.
+Result<const HistorySpan*> find_history(const std::vector<HistorySpan>& spans,
+                                        const RestoreTarget& target) {
+    const HistorySpan* const span = TANIST_TRY(choose_history(spans, target));
+    const auto* time = std::get_if<UtcTime>(&target);
+    const HistorySpan* const next =
+        time && *time > span->ended ? successor_of(spans, *span) : nullptr;
+    if (next == nullptr) return span;
+    const Catalog catalog = TANIST_TRY(next->history.list(HistoryFolder::Extent::all));
+    const Result<RestorePlan> plan = plan_restore(next->history, catalog, target);
+    if (plan) return next;
+    return plan.error().code == Errc::unreachable ? Result<const HistorySpan*>(plan.error()) : span;
+}
+
+std::string describe_end(const HistorySpan* successor) {
+    if (successor == nullptr) {
+        return "That is the last commit in this history. A running primary may have more from "
+               "before that time; it archives them within archive_every.";
+    }
+    return "That history has ended, and the next one has no state of that time. If the database "
+           "had been restored by then, it had other data; see: " +
+           successor->history.where();
+}
+
 Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                               const RestoreTarget& target, CopyFindings& found) {
     const HistoryFolder& history = span.history;
@@ -228,7 +252,7 @@ Exit run_restore(const Options& options) {
     const OpenArchive archive = TANIST_TRY(open_source(options));
     if (options.list) return list_archive(archive, options.json);
     if (!options.out.empty()) TANIST_TRY(refuse_file_of_replica(options.out));
-    const HistorySpan* const span = TANIST_TRY(choose_history(archive.histories, *target));
+    const HistorySpan* const span = TANIST_TRY(find_history(archive.histories, *target));
     CopyFindings found;
     Result<RestorePlan> plan = carry_out(options, *span, *target, found);
     const std::string& unchecked = found.unchecked;
@@ -239,11 +263,8 @@ Exit run_restore(const Options& options) {
     if (!plan) return plan.error();
     for (const std::string& sentence : describe_later_histories(archive.histories, *span))
         plan->remarks.push_back(sentence);
-    if (!options.to_time.empty() && plan->target == span->end) {
-        plan->remarks.push_back(
-            "That is the last commit in this history. A running primary may have more from "
-            "before that time; it archives them within archive_every.");
-    }
+    if (!options.to_time.empty() && plan->target == span->end)
+        plan->remarks.push_back(describe_end(successor_of(archive.histories, *span)));
     if (!options.to_time.empty() && span->is_misdated) {
         plan->remarks.push_back(
             "A clock was wrong when this history began or ended, so another history may have that "
