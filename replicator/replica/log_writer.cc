@@ -324,13 +324,16 @@ void LogWriter::retain() {
     const bool settled = std::max(log.end().position.epoch, shared_.continued_in.load()).value >=
                          shared_.control->epoch.load();
     const bool may_drop = settled && !installs && in_database.value != 0;
-    // Applied records and spare segments only save work, so they give way to the database.
+    // Applied records and spare segments give way to the database. But after a power cut the
+    // primary asks for the records that it had not synced (lost_records.cc).
     const bool gives_room = shared_.apply_lacks_room.exchange(false);
-    const uint64_t keep = gives_room ? 0 : shared_.settings.segment_bytes() * 4;
+    const Lsn synced = std::min(in_database, Lsn(shared_.primary_synced_lsn.load()));
     if (may_drop) {
         const Instant until = boot_now() + kRetainLongest;
         const Lsn first = log.stat().first;
-        const auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database, until);
+        const uint64_t keep = shared_.settings.segment_bytes() * 4;
+        auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database, until);
+        if (kept && gives_room && !archives) kept = log.retain(synced, 0, in_database, until);
         if (!kept || *kept != first)
             shared_.control.set_problem(
                 Topic::retention, kept ? "" : "log retention failed: " + kept.error().message);

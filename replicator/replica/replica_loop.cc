@@ -83,6 +83,7 @@ void ReplicaLoop::report_diverged() {
 
 // After a failed write the file has an older position, which only detects fewer restores.
 void ReplicaLoop::keep_synced(Position synced) {
+    shared_.primary_synced_lsn.store(synced.lsn.value, std::memory_order_relaxed);
     if (std::exchange(synced_, synced) == synced) return;
     if (synced_opens_.allows(boot_now())) synced_file_.close();
     static_cast<void>(keep_primary_synced(shared_.layout, synced_file_, synced));

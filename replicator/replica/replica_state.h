@@ -82,8 +82,9 @@ struct ReplicaShared {
     std::atomic<uint64_t> committed_lsn{0};     // net writes; during a sync, only apply
     // net writes: when the net thread next polls to_net. Zero: a commit waits, so wake it at once.
     std::atomic<Instant> net_polls_at{};
-    std::atomic<Instant> slow_sync_at{};     // store writes: the end of the last slow sync
-    std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
+    std::atomic<Instant> slow_sync_at{};          // store writes: the end of the last slow sync
+    std::atomic<uint64_t> keep_from_lsn{0};       // apply writes: the log is needed from here on
+    std::atomic<uint64_t> primary_synced_lsn{0};  // net writes: see primary_synced.h
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
     std::atomic<Epoch> continued_in{};  // net writes: the last epoch whose primary sent a record

@@ -289,3 +289,17 @@ def power_cut_takes_no_commit_that_a_replica_has_before_a_refused_one(lab):
     refused.begin('INSERT INTO ballast VALUES(randomblob(200000))').wait()
     eventually(lambda: lab.must('status', 'b/x.db')['durable'] == lab.must('status', DB)['log']['end'])
     both_have_twenty_after_a_boot(lab)
+
+
+@case
+def a_replica_that_lacks_room_keeps_the_records_that_the_primary_has_not_synced(lab):
+    lab.small_disk('b'), make_database(lab), lab.must('init', DB), lab.serve('b', '--db', 'b/x.db', '--log-bytes-max', '8MiB')
+    pathlib.Path(DB + '-tanist/tanist.toml').write_text('ack = "durable:1"\n'), lab.add(DB, 'b'), start(lab, 'a')
+    program = Program(lab, 'PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0;' + OTHER_TABLE)
+    eventually(lambda: (log := lab.must('status', DB)['log'])['durable'] == log['end']), sync('-f', 'a'), pathlib.Path('hang').touch()
+    program((large := 'INSERT INTO ballast VALUES(randomblob(200000));') * 13 + TWENTY), shows('b/x.db', *range(20))
+    eventually(lambda: not os.path.getsize('b/x.db-wal'))
+    with full_disk('b'):
+        program(large), eventually(lambda: lab.problems('b/x.db')), time.sleep(2), boot(lab)  # retention runs once a second
+    start(lab, 'a'), Program(lab, 'INSERT INTO t VALUES(20)'), become_equal('a', 'b')
+    assert 'has them again from a replica' in open('a.log').read()
