@@ -276,3 +276,18 @@ def a_former_wal_is_joined_if_its_file_comes_back(lab):
     db = open_in_a_group(lab)
     os.link(A, 'former'), os.rename('other', A), db.close(), eventually(lambda: 'stays locked' in str(lab.databases('a')))
     os.rename('former', A), eventually(lambda: not lab.problems('a')), insert(lab.waiting(A, 'applied:1'), 3), shows(B, 1, 2, 3)
+
+
+@case
+def a_switchover_joins_no_former_wal(lab):
+    db = open_in_a_group(lab)
+    os.rename('other', A), db.close(), eventually(lambda: 'stays locked' in str(lab.databases('a')))
+    lab.must('switchover', 'a'), become_equal('b', 'a')
+    assert values(B) == [1, 2] and lab.saved('a') and not stock(B).thing.execute('SELECT * FROM ballast').fetchall()
+
+
+@case
+def a_restart_joins_the_former_wal_to_an_exact_copy(lab):
+    db = open_in_a_group(lab)
+    shutil.copy(A, 'copy'), os.rename('copy', A), db.close(), eventually(lambda: 'restart tanistd' in str(lab.databases('a')))
+    lab.stop('a'), lab.start('a'), insert(lab.waiting(A, 'applied:1'), 3), shows(B, 1, 2, 3)

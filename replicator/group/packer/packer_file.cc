@@ -102,9 +102,11 @@ Status refuse_former_wal(FileView& view, File& lock) {
         Result<File> file = File::open_unchecked(view.path(), File::Mode::write);
         if (file && try_lock(*file, kDatabaseLocks, LockKind::exclusive)) lock = std::move(*file);
     }
-    return corrupt(view.path() +
-                   "-wal is of the former file, so the database stays locked; move that -wal away, "
-                   "and keep it: it may have confirmed commits");
+    return corrupt(
+        view.path() +
+        "-wal is of the former file, so the database stays locked; if the new file is an exact "
+        "copy, restart tanistd, which joins both; otherwise move that -wal away before any "
+        "restart, and keep it: it may have confirmed commits");
 }
 
 void report_former_wal(Control& control, const std::string& name) {
@@ -286,7 +288,7 @@ Status Packer::refresh(const std::string& name, Work& work) {
     const Instant now = boot_now();
     // A recovery would write that WAL into the new file. A program may do so at any time, and
     // leave no trace. So the notice comes first, and outlasts the problem.
-    if (work.failing_since.ns != 0 && !view.recovers() &&
+    if ((work.failing_since.ns != 0 || work.former_wal_lock.is_open()) && !view.recovers() &&
         TANIST_TRY(is_beside_former_wal(view.path(), ledger_.get(name).place))) {
         if (now - work.failing_since >= kRecoverAfter && !std::exchange(work.has_former_wal, true))
             report_former_wal(control_, name);
