@@ -489,6 +489,12 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
     return std::nullopt;
 }
 
+Status check_new_node(const Layout& layout, const Arguments& arguments, const Settings& settings) {
+    TANIST_TRY(check_authority(settings.failover));
+    if (std::optional<Error> unfit = why_unfit(layout, {}, arguments, settings)) return *unfit;
+    return check_http(settings);
+}
+
 // The extension reads the last line of the output.
 int restore_for_extension(const Layout& layout, const Settings& settings, bool by_path) {
     set_note_level(NoteLevel::warning);
@@ -522,8 +528,9 @@ Result<int> serve(Arguments& arguments) {
     TANIST_TRY(check_boot_id());
     TANIST_TRY(enter_place(arguments.db));
     const Layout layout(arguments.db);
-    Result<Settings> settings = apply_given(Settings(), arguments);
-    NodeFile node = settings ? TANIST_TRY(find_served_node(layout, *settings)) : NodeFile{};
+    Result<Settings> settings = apply_given(default_settings(layout.db), arguments);
+    const auto check = [&] { return check_new_node(layout, arguments, *settings); };
+    NodeFile node = settings ? TANIST_TRY(find_served_node(layout, *settings, check)) : NodeFile{};
     if (settings) settings = gather_settings(layout, role_of_settings(node), *settings, arguments);
     if (!settings) {
         const bool unsafe = settings.error().code == Errc::refused;

@@ -426,16 +426,20 @@ uint64_t Settings::segment_bytes() const {
                     std::max(log_bytes_max / 4 / kLogBytesFloor, uint64_t{1}) * kLogBytesFloor);
 }
 
+Settings default_settings(const std::string& db) {
+    Settings settings;
+    // A group has no other mode.
+    if (db.ends_with(Layout::kPack)) settings.commit.mode = CommitMode::pipelined;
+    return settings;
+}
+
 Result<Settings> read_settings(const std::string& toml_path, Role role) {
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(toml_path));
     // The defaults would end the rule and the archive of the file that the link had.
     if (entries.empty() && !link_target(toml_path).empty() && !TANIST_TRY(is_there(toml_path)))
         return invalid(toml_path +
                        " is a link to a missing file; put that file back, or remove the link");
-    Settings settings;
-    // A group has no other mode.
-    if (database_of_directory(directory_of(toml_path)).ends_with(Layout::kPack))
-        settings.commit.mode = CommitMode::pipelined;
+    Settings settings = default_settings(database_of_directory(directory_of(toml_path)));
     for (const TomlEntry& entry : entries) {
         TANIST_TRY(apply_entry(settings, toml_path, entry, role));
         settings.named.insert(entry.key);

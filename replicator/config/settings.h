@@ -111,6 +111,7 @@ struct Settings {
 // An absent file gives the defaults. A setting without meaning in `role` is refused; Role::unknown
 // accepts all.
 Result<Settings> read_settings(const std::string& toml_path, Role role = Role::unknown);
+Settings default_settings(const std::string& db);  // as from an empty file; `db`: Layout::db
 // Applies one setting from the environment, the command line or a URI.
 Status apply_setting(Settings& settings, const std::string& name, const std::string& value);
 // The same from `tanistd --config`. A list is refused where one value belongs.

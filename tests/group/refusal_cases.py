@@ -227,6 +227,12 @@ def a_groups_restore_waits_for_the_close_of_an_older_empty_file(lab):
 @case
 def a_start_with_wrong_options_leaves_a_moved_replicas_directory_in_place(lab):
     create(A, 1), set_up(lab), lab.stop('b'), shutil.copytree('b', 'c', ignore=shutil.ignore_patterns('*.sock', 'chime')), shutil.rmtree('b')
-    for options in (), NOWHERE, ('--listen', 'tcp://127.0.0.1:*', '--keep', 'long'):
+    for options in (), NOWHERE, *(('--listen', 'tcp://127.0.0.1:*', option, 'tcp://x') for option in ('--keep', '--replicas', '--http')):
         assert lab.refusal('--db', 'c/x.db', *options) and glob.glob('c/x.db-tanist*') == ['c/x.db-tanist']
     lab.must('init', '--keep', 'c/x.db')
+
+
+@case
+def a_moved_replica_of_a_group_starts_as_a_new_one(lab):
+    create(A, 1), lab.cluster(), lab.stop('b'), shutil.copytree('b', 'c', ignore=shutil.ignore_patterns('*.sock', 'chime'))
+    lab.start('c'), lab.add('a', 'c'), insert(lab.waiting(A, 'applied:1'), 2), shows('c/x.db', 1, 2)

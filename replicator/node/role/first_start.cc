@@ -97,13 +97,15 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
 
 }  // namespace
 
-Result<NodeFile> find_served_node(const Layout& layout, const Settings& given) {
+Result<NodeFile> find_served_node(const Layout& layout, const Settings& given,
+                                  const std::function<Status()>& check_new_node) {
     TANIST_TRY(check_directory(layout.db, layout.directory));
     const Result<NodeFile> node = read_node_file(layout.node());
     const bool follows = node && (node->role == Role::replica || node->role == Role::witness);
     if (follows && TANIST_TRY(is_copy(layout, *node))) {
         if (given.listen.empty() && !given.archive.restore_if_missing)
             TANIST_TRY(refuse_copy(layout, *node));
+        TANIST_TRY(check_new_node());
         TANIST_TRY(check_endpoints(layout, given));
     }
     return find_node(layout);

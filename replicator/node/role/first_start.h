@@ -13,8 +13,10 @@ struct NewNode {
     std::optional<Patterns> patterns;
 };
 // As find_node(). But a copied replica's directory stays in place, unless `given` can make a new
-// node. `given`: the settings that no file in that directory has supplied.
-Result<NodeFile> find_served_node(const Layout& layout, const Settings& given);
+// node, and `check_new_node` passes. `given`: the settings that no file in that directory has
+// supplied.
+Result<NodeFile> find_served_node(const Layout& layout, const Settings& given,
+                                  const std::function<Status()>& check_new_node);
 // Obeys restore_if_missing, and makes a node of a path that has none. `listen` and a named key are
 // tried first, so that their errors leave that path alone. Returns the node file.
 Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Settings& settings,
