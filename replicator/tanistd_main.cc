@@ -281,11 +281,10 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
     options.settings.listen = node->endpoints();  // with the ports chosen at the first bind
     options.settings.log_key = node->log_key();   // its file may be another one by now
     node->wait_finished(stop_fd);
-    while (node->lost_sync() && !node->lost_its_directory()) {
-        note(NoteLevel::error,
-             "the log or control file was removed, or a sync of the log failed: starts again from "
-             "what is on the disk",
-             {{"database", options.db_path}});
+    std::string reason;
+    while (node->may_start_again() && node->finished(&reason) && !node->lost_its_directory()) {
+        note(NoteLevel::error, "starts again from what is on the disk",
+             {{"database", options.db_path}, {"reason", reason}});
         node.reset();
         auto next = start_when_disk_allows(linked_sqlite(), options, true, stop_fd);
         if (!next) return fail(next.error());
@@ -293,7 +292,6 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
         node = std::move(next).value();
         node->wait_finished(stop_fd);
     }
-    std::string reason;
     const bool ended_itself = node->finished(&reason);
     if (node->lost_its_directory())
         leave_moved_directory(reason, node->new_place(), options.stands_in);

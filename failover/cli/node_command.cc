@@ -40,7 +40,10 @@ IsGone is_gone_or_restarted(const Layout& layout, const std::string& endpoint) {
         const Result<FileStat> socket = stat_path(AdminEndpoint::path_in(layout.directory));
         if (served && socket && !made_ns) made_ns = socket->modified_ns;
         const bool is_replaced = made_ns && socket && socket->modified_ns != *made_ns;
-        return is_replaced || !engine_lives(layout.ship_lock());
+        const Result<Control> control = Control::open(layout.control(), false, false);
+        const bool waits_to_start = made_ns && control && !control->problem(Topic::start).empty() &&
+                                    refuses_connections(endpoint);
+        return is_replaced || waits_to_start || !engine_lives(layout.ship_lock());
     };
     is_gone();  // notes the present socket
     return is_gone;

@@ -39,9 +39,9 @@ class Node final : RoleHost {
     bool lost_its_directory() const { return !ship_lock_.is_in_place(); }
     // The current path of the moved directory's database; "" if there is none.
     std::string new_place() const;
-    // True if the node has ended because a sync of its log failed. A new Node can continue from the
-    // state on the disk.
-    bool lost_sync() const { return role_.lost_sync(); }
+    // True if the node has ended because a sync of its log failed, or a change of role lacked room.
+    // A new Node can continue from the state on the disk.
+    bool may_start_again() const { return role_.may_start_again(); }
     void wait_finished(int wake_fd);  // returns when finished or wake_fd is readable
     std::shared_ptr<const LogCipher> log_key() const { return options_.settings.log_key; }
     Role role() const { return role_.role(); }

@@ -108,3 +108,14 @@ def a_disk_whose_room_is_unknown_prevents_no_change_of_role(lab):
 def the_doctor_advises_no_removal_of_a_member_that_it_cannot_ask(lab):
     two_nodes(lab), lab.stop('a'), os.remove(A + '-tanist/identity')
     assert 'cannot ask' in (said := str(lab.tanist('doctor', A))) and 'members remove' not in said
+
+
+@case
+def a_primary_whose_disk_fills_during_its_demotion_goes_on_when_it_has_room(lab):
+    lab.small_disk('a'), two_nodes(lab, SYNCS_HANG='hang'), os.symlink('/a/x.db-tanist/intent', 'hang')
+    switchover = beside(lab.tanist, 'switchover', A)
+    eventually(lambda: os.path.lexists('hang.seen'))
+    with full_disk('a'):
+        os.remove('hang')
+        assert 'before it answered' in str(switchover.result())
+    eventually(lambda: not why_not_opened(lab, B)), become_equal('b', 'a')

@@ -157,7 +157,7 @@ void RunningRole::stop(Nanos patience) {
 
 void RunningRole::end_daemon(const Error& why) {
     std::lock_guard lock(mutex_);
-    broken_ = why.message;
+    broken_ = why;
 }
 
 void RunningRole::end_daemon_without_role(const Error& why) {
@@ -213,8 +213,8 @@ std::optional<failover::LogState> RunningRole::log_state() const {
 
 bool RunningRole::finished(std::string* reason) const {
     std::lock_guard lock(mutex_);
-    if (!broken_.empty()) {
-        *reason = broken_;
+    if (broken_) {
+        *reason = broken_->message;
         return true;
     }
     if (running_.replica && site_.host.endpoints().empty()) {
@@ -238,9 +238,10 @@ bool RunningRole::belongs_to(const ClusterId& cluster, const GroupId& group) con
     return file_.cluster == cluster && file_.group == group;
 }
 
-bool RunningRole::lost_sync() const {
+bool RunningRole::may_start_again() const {
     std::lock_guard lock(mutex_);
-    return (running_.engine && running_.engine->lost_sync()) ||
+    return (broken_ && broken_->code == Errc::no_space) ||
+           (running_.engine && running_.engine->lost_sync()) ||
            (running_.replica && running_.replica->lost_sync());
 }
 

@@ -60,7 +60,8 @@ class RunningRole {
     // Applies all records and ends the replica.
     Status finish_replica();
     void stop(Nanos patience);
-    // Ends the daemon. Its next start continues from the state on the disk.
+    // Ends the daemon, or only its Node if room is lacking. The next start continues from the state
+    // on the disk.
     void end_daemon(const Error& why);
     void end_daemon_without_role(const Error& why);  // only if no role runs
 
@@ -84,7 +85,7 @@ class RunningRole {
     // Nothing: a role is ending or beginning.
     std::optional<failover::LogState> log_state() const;
     bool finished(std::string* reason) const;  // see Node
-    bool lost_sync() const;                    // see Node
+    bool may_start_again() const;              // see Node
     StockConnections& stock_connections() { return stock_connections_; }
 
   private:
@@ -111,7 +112,7 @@ class RunningRole {
     mutable std::mutex mutex_;  // guards the fields below; only the node thread changes them
     NodeFile file_;             // equal to the file on the disk
     Running running_;
-    std::string broken_;  // why no role could be started
+    std::optional<Error> broken_;  // why no role could be started
 };
 
 }  // namespace tanist
