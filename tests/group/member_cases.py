@@ -371,3 +371,12 @@ def a_replica_that_was_added_as_a_witness_is_reported(lab):
     keyed_cluster(lab, 'ab'), lab.start('c'), lab.add('a', 'c', '--witness')
     eventually(lambda: 'without --witness' in str(lab.must('status', 'a')['notice']))
     assert 'added as a witness' in str(lab.tanist('doctor', 'a'))
+
+
+@case
+def a_replica_that_has_outlived_all_members_that_it_knows_is_told_to_fetch_the_list(lab):
+    keyed_cluster(lab), lab.stop('c'), lab.start('d'), lab.add('a', 'd'), switch_over(lab, 'a', 'd')
+    for node in 'ab':
+        lab.streams('d', 2), lab.must('members', 'remove', 'd', lab.endpoint(node)), lab.stop(node), shutil.rmtree(node), lab.start(node), lab.add('d', node)
+    lab.start('c'), way_on(lab, 'c', 'either node was away'), eventually(lambda: 'give it a copy of' in str(lab.tanist('doctor', 'd')))
+    lab.stop('c'), shutil.copy('d' + OWN + 'members', 'c' + OWN), lab.start('c'), lab.streams('d', 3)

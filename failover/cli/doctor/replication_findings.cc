@@ -454,6 +454,11 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             findings.fails("replicas", why_unreached(said),
                            "it has a session, so its link may be full or its port closed; run the "
                            "doctor again");
+        } else if (state == "refused" && said.runs) {
+            findings.fails("replicas", endpoint + " runs, and refuses this node",
+                           "see its log; if it was away while the members changed, stop it and "
+                           "give it a copy of " +
+                               layout.members());
         } else {
             findings.fails("replicas", why_unreached(said),
                            "start it, open its port, or correct its address by `members move`; if "

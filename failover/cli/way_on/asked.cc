@@ -65,7 +65,7 @@ void warn_if_shut_out(Json& way, const Asked& self, const std::vector<PolledStat
     if (silent != answers.end()) {
         way["why"] = silent->endpoint +
                      " runs and gives no answer, so see there whether this node was removed, or "
-                     "whether that node was away and needs a copy of `members`; if not, " +
+                     "whether either node was away and needs the other's file `members`; if not, " +
                      text(way, "why");
     } else if (self.said.may_be_removed &&
                text(way, "command").find("--force") != std::string::npos) {
