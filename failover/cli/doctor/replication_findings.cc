@@ -393,6 +393,33 @@ void find_lag(const Json& session, Findings& findings) {
         "if that does not shrink, check its status, its disk and the network to it");
 }
 
+void find_unreached(const Layout& layout, const Json& session, const PolledStatus& said,
+                    Findings& findings) {
+    const std::string& endpoint = said.endpoint;
+    const std::string state = text(session, "state");
+    if (!said.asked) {
+        findings.fails("replicas", "cannot ask " + endpoint + ": " + said.asked.error().message,
+                       "mend that on this node, and run the doctor again");
+    } else if (const std::string lookup = resolve(endpoint).failure; !lookup.empty()) {
+        findings.fails("replicas", lookup, "");
+    } else if (state == "streaming" || state == "syncing") {
+        find_lag(session, findings);
+        findings.fails("replicas", why_unreached(said),
+                       "it has a session, so its link may be full or its port closed; run the "
+                       "doctor again");
+    } else if (state == "refused" && said.runs) {
+        findings.fails("replicas", endpoint + " runs, and refuses this node",
+                       "see its log; if it was away while the members changed, stop it and "
+                       "give it a copy of " +
+                           layout.members());
+    } else {
+        findings.fails("replicas", why_unreached(said),
+                       "start it, open its port, or correct its address by `members move`; if "
+                       "it is gone: tanist members remove " +
+                           layout.argument() + " " + shell_word(endpoint));
+    }
+}
+
 void find_replicas(const Layout& layout, const Json& status, const LastChange& last,
                    Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
@@ -444,26 +471,8 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
             find_lag(session, findings);
             findings.passes("replicas", endpoint + " answers");
             if (said.role == "replica") find_successor(layout, status, said, findings);
-        } else if (!said.asked) {
-            findings.fails("replicas", "cannot ask " + endpoint + ": " + said.asked.error().message,
-                           "mend that on this node, and run the doctor again");
-        } else if (const std::string lookup = resolve(endpoint).failure; !lookup.empty()) {
-            findings.fails("replicas", lookup, "");
-        } else if (state == "streaming" || state == "syncing") {
-            find_lag(session, findings);
-            findings.fails("replicas", why_unreached(said),
-                           "it has a session, so its link may be full or its port closed; run the "
-                           "doctor again");
-        } else if (state == "refused" && said.runs) {
-            findings.fails("replicas", endpoint + " runs, and refuses this node",
-                           "see its log; if it was away while the members changed, stop it and "
-                           "give it a copy of " +
-                               layout.members());
         } else {
-            findings.fails("replicas", why_unreached(said),
-                           "start it, open its port, or correct its address by `members move`; if "
-                           "it is gone: tanist members remove " +
-                               layout.argument() + " " + shell_word(endpoint));
+            find_unreached(layout, session, said, findings);
         }
     }
 }
