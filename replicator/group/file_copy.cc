@@ -27,13 +27,15 @@ constexpr uint32_t kWholeWriteBytesMax = 4096;  // no kill divides a write withi
 
 class PackedPages final : public PageSource {
   public:
-    PackedPages(Pack& pack, const PackedFile& file, PageList pages)
-        : pack_(pack), file_(file), pages_(std::move(pages)) {}
+    // `target` reads the file that gets the pages.
+    PackedPages(Pack& pack, const PackedFile& file, PageList pages, LastChanges::Read target)
+        : pack_(pack), file_(file), pages_(std::move(pages)), target_(std::move(target)) {}
     uint32_t page_count() const override { return static_cast<uint32_t>(pages_.size()); }
     uint32_t page_bytes() const override { return file_.page_bytes; }
     uint32_t db_pages() const override { return file_.pages; }
     Result<Pgno> page(uint32_t index, MutableBytes image) override {
         TANIST_TRY(pack_.read(file_, pages_[index], image));
+        if (pages_[index] == 1) TANIST_TRY(keep_change_counter(image, target_));
         hashes_.push_back(LastChanges::hash_of(pages_[index], image));
         return Pgno(pages_[index]);
     }
@@ -43,6 +45,7 @@ class PackedPages final : public PageSource {
     Pack& pack_;
     const PackedFile file_;
     const PageList pages_;
+    const LastChanges::Read target_;
     std::vector<PageHash> hashes_;
 };
 
@@ -305,11 +308,12 @@ Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const 
     if (!avoids_connection_ || handle_ || pages.empty() ||
         pages.size() > kClosedWriteBytesMax / packed.page_bytes)
         return false;
-    PackedPages source(pack, packed, pages);
-    const Bytes frames = TANIST_TRY(make_wal(source));
     Result<File> file = File::open_unchecked(path_, File::Mode::write);
-    if (!file || !try_lock(*file, kDatabaseLocks, LockKind::exclusive) || !is_untouched())
-        return false;
+    if (!file) return false;
+    const auto read = [&](auto... page) { return file->read_at(page...); };
+    PackedPages source(pack, packed, pages, read);
+    const Bytes frames = TANIST_TRY(make_wal(source));
+    if (!try_lock(*file, kDatabaseLocks, LockKind::exclusive) || !is_untouched()) return false;
     const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
     const bool resizes = bytes != known_.place.stamp.bytes;
     const bool needs_wal = resizes || pages.size() > 1 || packed.page_bytes > kWholeWriteBytesMax;
@@ -327,7 +331,7 @@ Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const 
     if (needs_wal) TANIST_TRY(remove_path(path_ + "-wal"));
     TANIST_TRY(record_closed(packed));
     TANIST_TRY(record_changes(pack, packed, source.hashes()));
-    check_content(packed.page_bytes, [&](auto... page) { return file->read_at(page...); });
+    check_content(packed.page_bytes, read);
     return true;
 }
 
@@ -384,7 +388,8 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
     const uint32_t live_frames = TANIST_TRY(handle_->header()).value_or(WalIndexHeader{}).max_frame;
     const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, pages.size(), live_frames));
     TANIST_TRY(check_room(path_, room, directory_of(path_)));
-    PackedPages source(pack, packed, std::move(pages));
+    PackedPages source(pack, packed, std::move(pages),
+                       [&](auto... page) { return handle_->read_db(page...); });
     TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, Synchronous::off, Nanos(0)));
     known_.tag = packed.tag;
     known_.change = packed.change;

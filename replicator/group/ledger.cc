@@ -112,6 +112,16 @@ bool is_same_page(uint32_t pgno, const Bytes& one, const Bytes& other) {
     return masked == other;
 }
 
+Status keep_change_counter(MutableBytes page_1, const LastChanges::Read& target) {
+    DatabaseHeader present{};
+    TANIST_TRY(target(0, present));
+    const uint32_t least = load_be32(&present[kChangeCountersAt[0]]);
+    const uint32_t lack = least - std::min(least, load_be32(&page_1[kChangeCountersAt[0]]));
+    for (const size_t at : kChangeCountersAt)
+        store_be32(&page_1[at], load_be32(&page_1[at]) + lack);
+    return ok_status();
+}
+
 Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                  const PageList& pages) {
     PageList differing;

@@ -55,6 +55,10 @@ Result<bool> is_taken_back(const Layout& layout, Pack& pack, const PackedFile& p
 
 bool is_same_page(uint32_t pgno, const Bytes& one,
                   const Bytes& other);  // but for kChangeCountersAt
+// Raises the change counter of `page_1` to that of the file which gets it. An idle connection with
+// a rollback journal holds no lock, and trusts its cache whenever the counter has the value that it
+// knows.
+Status keep_change_counter(MutableBytes page_1, const LastChanges::Read& target);
 // Those of `pages` that the view lacks or shows otherwise. Requires: the pack has them.
 Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                  const PageList& pages);
