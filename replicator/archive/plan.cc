@@ -113,10 +113,11 @@ class Planner {
             chosen.base.last.position != chosen.target)
             chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
         // A successor that has just synced continues no file, so the discarded tail is no branch.
+        // A log that was begun anew has discarded nothing.
         for (const Timeline* next = timelines_.data(); next != timeline; ++next) {
             const ArchivedFile& first = *next->logs.front();
             if (next->is_branch || first.last.position.epoch <= chosen.target.epoch ||
-                first.from.lsn() >= chosen.target.lsn)
+                first.from.lsn() >= chosen.target.lsn || first.from.lsn() == Lsn(0))
                 continue;
             chosen.remarks.push_back("A failover has discarded the last commits of that state.");
             break;
