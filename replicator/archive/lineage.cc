@@ -81,6 +81,21 @@ bool descends_from(const std::vector<HistorySpan>& spans, const HistorySpan& des
     return false;
 }
 
+// Positions begin anew in each history, and a later one may not have archived its last records.
+Status refuse_ambiguous_position(const std::vector<HistorySpan>& spans,
+                                 std::vector<const HistorySpan*> fitting, const HistorySpan& last) {
+    for (const HistorySpan& span : spans) {
+        if (span.ended > last.ended) fitting.push_back(&span);
+    }
+    if (fitting.size() == 1) return ok_status();
+    if (fitting.size() == 2)
+        return refuse_choice("two clusters in this archive may have that position", *fitting[1],
+                             *fitting[0]);
+    return refused(std::to_string(fitting.size()) +
+                   " clusters in this archive may have that position; restore from the folder of "
+                   "the right one, which `restore --list` shows");
+}
+
 // A history whose origin is damaged may be of any database.
 bool may_be_of(const HistorySpan& span, const std::string& database) {
     return span.origin.names(database) || span.origin.database.empty();
@@ -112,6 +127,7 @@ Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& hi
         spans.push_back(
             {history, *origin, std::max(ended, origin->began), has_base, last.last.position});
         spans.back().has_offer = !catalog.offers.empty();
+        spans.back().last_record = ended;
     }
     order_by_descent(spans, utc_time_of(unix_now_ns()));
     return spans;
@@ -130,6 +146,10 @@ void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
         }
     }
     for (const auto& [parent, child] : descents) {
+        // The node of an expired history may have written the same records again.
+        if (parent->last_record && *parent->last_record <= child->origin.began &&
+            child->origin.began < parent->origin.began)
+            parent->origin.began = parent->ended = *parent->last_record;
         if (child->origin.began < parent->ended) parent->is_misdated = child->is_misdated = true;
     }
     // Each pass settles at least one generation.
@@ -188,20 +208,21 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
     }
     if (fitting.empty()) return &*first;  // its plan says what is missing
     const HistorySpan* last = std::ranges::max(fitting, {}, &HistorySpan::ended);
+    if (position) TANIST_TRY(refuse_ambiguous_position(spans, fitting, *last));
     const Roots roots(spans);
     for (const HistorySpan* other : fitting) {
-        const char* doubt = position ? "two clusters in this archive have that position"
-                            : roots.of(*other) != roots.of(*last)
+        const char* doubt = roots.of(*other) != roots.of(*last)
                                 ? "this archive holds two unrelated databases"
                             : other->overlaps(*last) || other->ended == last->ended
                                 ? "two clusters wrote to this archive at the same time"
                                 : nullptr;
-        if (other != last && doubt != nullptr) return refuse_choice(doubt, *last, *other);
-    }
-    const HistorySpan& newest = *std::ranges::max_element(spans, {}, &HistorySpan::ended);
-    if (position && newest.ended > last->ended) {
-        return refuse_choice("a later cluster may have that position, and not have archived it",
-                             *last, newest);
+        if (other == last || doubt == nullptr) continue;
+        Error why = refuse_choice(doubt, *last, *other);
+        // Only the earlier one links its ancestors to the later one.
+        const bool links = (descends_from(spans, *last, *other) && parent_of(spans, *other)) ||
+                           (descends_from(spans, *other, *last) && parent_of(spans, *last));
+        if (links) why.message += "; if you move the earlier one, move all older ones, too";
+        return why;
     }
     // If a history has expired and its machine boots again, it begins anew after its descendants.
     for (const HistorySpan& child : spans) {
@@ -216,7 +237,8 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
 const HistorySpan* successor_of(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
     const Roots roots(spans);
     const auto next = std::ranges::find_if(spans, [&](const HistorySpan& span) {
-        return span.has_base && span.origin.began > own.ended && roots.of(span) == roots.of(own);
+        return span.has_base && span.origin.began > own.ended && roots.of(span) == roots.of(own) &&
+               !descends_from(spans, own, span);
     });
     return next == spans.end() ? nullptr : &*next;
 }

@@ -348,3 +348,39 @@ def a_base_of_a_replica_blames_no_clock(lab):
     while len(lab.must('restore', '--list', 'archive')['histories'][0]['bases']) < 2:
         times.append(time_of_a_commit(lab, 1)), lab.wait_archived('a/x.db')
     assert not any('clock' in str(lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks']) for then in times[::4])
+
+
+def let_an_expired_history_return(lab, unarchived=''):
+    """Its machine runs once more, without a boot. Returns a time at which the successor had 1 and 2."""
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), (first := glob.glob('archive/*')[0])
+    if unarchived:
+        os.rename('archive', 'away'), open('archive', 'w').close(), start(lab, 'a'), time_of_a_commit(lab, unarchived), lab.stop('a')
+        os.remove('archive'), os.rename('away', 'archive')
+    os.rename('a', 'old'), os.mkdir('a'), serve_filled(lab), (then := time_of_a_commit(lab, 2)), lab.stop('a')
+    shutil.rmtree(first), os.rename('a', 'new'), os.rename('old', 'a')
+    start(lab, 'a'), eventually(lambda: glob.glob(first + '/base/*')), lab.stop('a')
+    return then
+
+
+@case
+def an_expired_history_that_is_written_again_hides_no_time_of_its_successor(lab):
+    assert restored(lab, '--to-time', let_an_expired_history_return(lab)) == [1, 2]
+
+
+@case
+def an_expired_history_that_grows_is_no_successor_of_its_child(lab):
+    assert restored(lab, '--to-time', let_an_expired_history_return(lab, 99)) == [1, 2]
+
+
+@case
+def the_refusal_of_a_position_names_no_two_of_three_histories(lab):
+    set_up(lab), commit(lab, 'a', 1, 2), lose(lab, 'a'), serve_filled(lab), (position := commit(lab, 'a', 3))
+    lose(lab, 'a'), serve_filled(lab), commit(lab, 'a', 4, 5)
+    assert '3 clusters' in lab.tanist('restore', 'archive', 'out.db', '--to-position', position)['error']['message']
+
+
+@case
+def the_refusal_of_a_returned_machine_names_its_ancestors(lab):
+    set_up(lab), lose(lab, 'a'), serve_filled(lab), commit(lab, 'a', 1), lab.stop('a'), os.rename('a', 'old'), os.mkdir('a')
+    serve_filled(lab), commit(lab, 'a', 2), lose(lab, 'a'), os.rename('old', 'a'), start(lab, 'a'), commit(lab, 'a', 3)
+    assert 'all older ones' in lab.tanist('restore', 'archive', 'out.db')['error']['message']
