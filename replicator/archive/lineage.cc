@@ -238,7 +238,7 @@ const HistorySpan* successor_of(const std::vector<HistorySpan>& spans, const His
     const Roots roots(spans);
     const auto next = std::ranges::find_if(spans, [&](const HistorySpan& span) {
         return span.has_base && span.origin.began > own.ended && roots.of(span) == roots.of(own) &&
-               !descends_from(spans, own, span);
+               may_be_of(span, own.origin.database) && !descends_from(spans, own, span);
     });
     return next == spans.end() ? nullptr : &*next;
 }

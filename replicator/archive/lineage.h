@@ -43,8 +43,8 @@ std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
 // has a base. refused: the choice is ambiguous. Requires: `spans` is not empty. Pure.
 Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                           const RestoreTarget& target);
-// The first related history with a base that began after `own` had ended, or null. An ancestor that
-// has begun anew is none. Pure.
+// The first related history of the same path with a base that began after `own` had ended, or null.
+// An ancestor that has begun anew is none. Pure.
 const HistorySpan* successor_of(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 // refused: `chosen` is of another path, and `database` may have a history of its own. The archive
 // does not show whether the database has moved there, or whether that is only a copy. Pure.

@@ -321,8 +321,8 @@ def begin_before_a_mistake(lab):
     lab.must('restore', 'archive', 'a/x.db', '--to-position', good), lab.must('init', 'a/x.db')
 
 
-def time_of_a_commit(lab, value):
-    insert(db := lab.connect('a/x.db'), value), db.execute('SELECT tanist_position()')
+def time_of_a_commit(lab, value, path='a/x.db'):
+    insert(db := lab.connect(path), value), db.execute('SELECT tanist_position()')
     return (datetime.datetime.now(datetime.UTC) + datetime.timedelta(milliseconds=1)).isoformat()
 
 
@@ -384,3 +384,11 @@ def the_refusal_of_a_returned_machine_names_its_ancestors(lab):
     set_up(lab), lose(lab, 'a'), serve_filled(lab), commit(lab, 'a', 1), lab.stop('a'), os.rename('a', 'old'), os.mkdir('a')
     serve_filled(lab), commit(lab, 'a', 2), lose(lab, 'a'), os.rename('old', 'a'), start(lab, 'a'), commit(lab, 'a', 3)
     assert 'all older ones' in lab.tanist('restore', 'archive', 'out.db')['error']['message']
+
+
+@case
+def a_time_before_a_drill_reached_the_archive_gives_the_original(lab):
+    set_up(lab), (first := commit(lab, 'a', 1)), commit(lab, 'a', 2), os.mkdir('c')
+    lab.must('restore', 'archive', 'c/x.db', '--to-position', first), lab.must('init', 'c/x.db'), lab.serve('c', '--db', 'c/x.db')
+    (then := time_of_a_commit(lab, 77, 'c/x.db')), lab.stop('c'), start(lab, 'c'), lab.wait_archived('c/x.db')
+    assert restored(lab, '--to-time', then) == [1, 2]
