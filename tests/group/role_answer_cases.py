@@ -119,3 +119,15 @@ def a_primary_whose_disk_fills_during_its_demotion_goes_on_when_it_has_room(lab)
         os.remove('hang')
         assert 'before it answered' in str(switchover.result())
     eventually(lambda: not why_not_opened(lab, B)), become_equal('b', 'a')
+
+
+@case
+def an_engine_whose_disk_fills_during_its_demotion_keeps_no_service_out(lab):
+    lab.small_disk('a'), two_nodes(lab), lab.stop('a'), pathlib.Path(A + '-tanist/tanist.toml').write_text(f'listen = ["{lab.endpoint("a")}"]\n')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        subprocess.run([lab.build + '/tanistd', '--engine', '--db', A], check=True)
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--dry-run')), os.symlink('/a/x.db-tanist/intent', 'hang')
+    (switchover := beside(lab.tanist, 'switchover', A)), eventually(lambda: os.path.lexists('hang.seen'))
+    with full_disk('a'):
+        os.remove('hang'), switchover.result(), lab.spawn([lab.build + '/tanistd', '--db', A], 'service.log')
+        eventually(lambda: 'cannot begin yet' in open('service.log').read())

@@ -238,9 +238,10 @@ bool RunningRole::belongs_to(const ClusterId& cluster, const GroupId& group) con
     return file_.cluster == cluster && file_.group == group;
 }
 
+// An engine that waited for room would keep the service out.
 bool RunningRole::may_start_again() const {
     std::lock_guard lock(mutex_);
-    return (broken_ && broken_->code == Errc::no_space) ||
+    return (broken_ && broken_->code == Errc::no_space && !site_.options.stands_in) ||
            (running_.engine && running_.engine->lost_sync()) ||
            (running_.replica && running_.replica->lost_sync());
 }
