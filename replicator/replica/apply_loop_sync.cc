@@ -3,10 +3,12 @@
 
 #include "replicator/archive/lineage.h"
 #include "replicator/group/file_copy.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/apply_loop.h"
 #include "replicator/shm/outdated_schemas.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 
@@ -75,6 +77,20 @@ Result<std::string> save_group(const SqliteApi& api, const Layout& layout) {
     return layout.removed();
 }
 
+// An idle connection with a rollback journal holds no lock. It keeps its cache if the primary's
+// header happens to equal the one that it knows, as after a seed from a copy.
+// Requires: this process has no connection to the file.
+Status refuse_idle_writers(const std::string& db) {
+    const Result<File> file = File::open_unchecked(db, File::Mode::read);
+    DatabaseHeader header;
+    if (!file || !file->read_exactly_at(0, header) || header[kReadVersionAt] != 1 ||
+        !is_open_for_writing(file->fd()))
+        return ok_status();
+    return refused(db +
+                   " has a rollback journal, and a program has it open; end that program until the "
+                   "sync is done");
+}
+
 }  // namespace
 
 // From here on the database must not change, because the sync relies on pages that it finds in
@@ -84,6 +100,10 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     if (!syncing_) apply_what_is_due();
     sink_.reset();
     if (const Status ours = refuse_foreign_database(); !ours) return sync_failed(ours.error());
+    if (const Status alone =
+            applier_ || file_.is_open() ? ok_status() : refuse_idle_writers(shared_.layout.db);
+        !alone)
+        return sync_failed(alone.error());
     // Readers that have the lost files open would mix them with the new ones.
     if (wal_is_lost_ && file_.others())
         return sync_failed(
