@@ -56,6 +56,8 @@ void unlock(const File& file, ByteRange range);
 Status remove_wal_of(const std::string& path);
 // Whether a process has the file open for writing. Requires: this one has no connection to it.
 bool is_being_written(const std::string& path);
+// The same, but for reading, too. An idle connection with a rollback journal holds no lock.
+bool is_open_by_program(const std::string& path);
 bool is_hot(const std::string& path);  // a WAL or journal that SQLite would play into its database
 bool is_write_protected(const std::string& path);  // by its mode, or by chattr +i
 Status sync_file_system(const std::string& path);

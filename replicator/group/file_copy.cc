@@ -281,8 +281,10 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         note(NoteLevel::warning, "a database differed from the pack and is repaired",
              {{"name", name_}});
     }
-    if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, view.has_other_users()));
+    const bool is_locked = outdates && view.has_other_users();
     view.close();
+    if (outdates)
+        TANIST_TRY(outdate_schemas(layout_, path_, is_locked || is_open_by_program(path_)));
     if (renews_stamp) place.stamp = TANIST_TRY(stamp_of(path_));
     TANIST_TRY(write(pack, packed, std::move(differing), place.stamp, bytes_max));
     if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, false));
@@ -545,15 +547,12 @@ Status FileCopy::replace(Pack& pack, const PackedFile& packed, const std::string
 
 // SQLite does not notice that a reader's file was replaced.
 Status FileCopy::make_way(const std::string& folder) {
-    const Result<File> former = File::open_unchecked(path_, File::Mode::read);
+    const bool is_read = [&] {
+        const Result<File> former = File::open_unchecked(path_, File::Mode::read);
+        return former && lock_on(*former, kDatabaseLocks) != LockKind::none;
+    }();
     TANIST_TRY(set_aside(folder));
-    if (!former || lock_on(*former, kDatabaseLocks) == LockKind::none) return ok_status();
-    const std::string sentence = name_ +
-                                 " is a new file, and a program had the former one open; restart "
-                                 "its readers, or they see no new commit";
-    note(NoteLevel::warning, "readers keep a former file", {{"reason", sentence}});
-    if (Result<Control> control = Control::open(layout_.control(), true, false))
-        control->set_notice(Topic::event, sentence);
+    if (is_read) report_former_file(layout_, name_ + " is a new file");
     return ok_status();
 }
 
@@ -582,10 +581,16 @@ Status FileCopy::set_aside(const std::string& folder) {
     // The pack cannot repair this copy after a power cut. A file that cannot be synced must go,
     // too.
     static_cast<void>(sync_database(path_));
-    if (Status moved = move_with_wal(path_, to); !moved) {
+    const bool is_open = is_open_by_program(path_);
+    const Result<bool> was_idle = is_open ? move_from_idle_programs(path_, to) : false;
+    Status moved = was_idle ? ok_status() : was_idle.error();
+    if (was_idle && !*was_idle) moved = move_with_wal(path_, to);
+    if (!moved) {
         static_cast<void>(remove_path(to + "-wal"));  // the next try has another name
         return moved;
     }
+    // A file that did not come from the pack may lack the mark, so its program can still write.
+    if (*was_idle || (is_open && doubted_)) report_former_file(layout_, name_ + " was set aside");
     note(folder == layout_.removed() ? NoteLevel::info : NoteLevel::warning, "database set aside",
          {{"name", name_}, {"as", to}});
     return remove_wal_of(path_);

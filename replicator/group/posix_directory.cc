@@ -129,6 +129,11 @@ bool is_being_written(const std::string& path) {
     return file && is_open_for_writing(file->fd());
 }
 
+bool is_open_by_program(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && is_open_elsewhere(file->fd());
+}
+
 bool is_write_protected(const std::string& path) {
     const Result<FileStat> found = stat_path(path);
     if (found && (found->mode & 0222) == 0 && ::geteuid() != 0) return true;

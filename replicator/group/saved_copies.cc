@@ -1,6 +1,7 @@
 #include "replicator/group/saved_copies.h"
 
 #include <algorithm>
+#include <bit>
 #include <filesystem>
 #include <map>
 #include <utility>
@@ -8,6 +9,8 @@
 #include "replicator/group/file_view.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
+#include "replicator/shm/control_block.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
@@ -74,7 +77,41 @@ Status link_or_copy(const std::string& from, const std::string& to) {
     return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
 }
 
+// A connection that is in no transaction finds a read-only database without tables.
+Status empty_in_place(File& file) {
+    DatabaseHeader header;
+    TANIST_TRY(file.read_exactly_at(0, header));
+    const uint32_t page_bytes = page_bytes_in(header);
+    if (!std::has_single_bit(page_bytes) || page_bytes < 512) return invalid("it is no database");
+    Bytes image(header.begin(), header.end());
+    image.resize(page_bytes);
+    image = moved_database(std::move(image), 0, {});
+    image[kReadVersionAt] = 1;  // so that it creates no WAL
+    for (const size_t at : kChangeCountersAt) store_be32(&image[at], load_be32(&header[24]) + 1);
+    TANIST_TRY(file.write_at(0, image));
+    return file.truncate(page_bytes);
+}
+
 }  // namespace
+
+Result<bool> move_from_idle_programs(const std::string& from, const std::string& to) {
+    Result<File> file = File::open_unchecked(from, File::Mode::write);
+    std::error_code failed;
+    if (!file || std::filesystem::hard_link_count(from, failed) != 1 ||
+        !try_lock(*file, kDatabaseLocks, LockKind::exclusive))
+        return false;
+    TANIST_TRY(move_with_wal(from, to));
+    // From here on `to` is complete at any time. Without room for the copy, the program keeps its
+    // rows.
+    const std::string unfinished = unfinished_path(to);
+    Status done =
+        write_new_file(unfinished, true, [&](File& out) { return copy_content(*file, out); });
+    if (done) done = rename_path(unfinished, to);
+    if (done) done = sync_directory(directory_of(to));
+    if (done) static_cast<void>(empty_in_place(*file));
+    static_cast<void>(remove_path(unfinished));
+    return true;
+}
 
 Status move_with_wal(const std::string& from, const std::string& to) {
     TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
@@ -82,6 +119,15 @@ Status move_with_wal(const std::string& from, const std::string& to) {
     TANIST_TRY(link_or_copy(from, to));  // a copy removes the WAL of its name
     if (!path_exists(to + "-wal")) TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
     return remove_path(from);
+}
+
+void report_former_file(const Layout& layout, const std::string& happened) {
+    const std::string sentence =
+        happened +
+        ", and a program had the former file open; restart its readers, or they see no new commit";
+    note(NoteLevel::warning, "readers keep a former file", {{"reason", sentence}});
+    if (Result<Control> control = Control::open(layout.control(), true, false))
+        control->set_notice(Topic::event, sentence);
 }
 
 std::string unfinished_path(const std::string& path) {

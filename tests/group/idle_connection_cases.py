@@ -1,15 +1,25 @@
 """A connection with a rollback journal holds no lock, and keeps its cache while its node changes its role."""
+import shutil
+
 from groups import *
-from sync_cases import A, B
+from sync_cases import A, B, start
 
 GROW = 'INSERT INTO ballast VALUES(randomblob(9000))'
 
 
+def connect(lab, path):
+    """Returns a function that runs statements in that connection. It gives the values of t, or '' after an error."""
+    shell = lab.spawn(['sqlite3', '-cmd', '.timeout 60000', path], 'shell.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def ask(sql, shown='SELECT group_concat(v) FROM t'):
+        print(f'{sql};\n{shown};\n.print end', file=shell.stdin, flush=True)
+        return ''.join(iter(shell.stdout.readline, 'end\n')).strip()
+    ask.close = lambda: shell.communicate('')
+    return ask
+
+
 def idle_on_the_primary(lab):
-    """Returns a function that runs a statement in that connection, and gives its rows."""
-    create(A, 1, journal='delete'), lab.cluster()
-    shell = lab.spawn(['sqlite3', '-cmd', '.timeout 60000', A], 'shell.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-    ask = lambda sql: print(f"{sql};\nSELECT group_concat(v) FROM t;", file=shell.stdin, flush=True) or shell.stdout.readline().strip()
+    create(A, 1, journal='delete'), lab.cluster(), (ask := connect(lab, A))
     assert ask('') == '1'
     return ask
 
@@ -55,3 +65,53 @@ def an_idle_connection_cannot_write_after_a_restore_on_another_node(lab):
     pathlib.Path('backup').write_bytes(backup), os.rename('backup', B), become_equal('b', 'a')
     eventually(lambda: not os.path.exists(A + '-wal'))
     assert ask('INSERT INTO t VALUES(4)') == '1'
+
+
+@case
+def an_idle_connection_is_named_if_its_schema_goes_back(lab):
+    ask = idle_on_the_primary(lab)
+    lab.kill('a'), ask('CREATE TABLE scratch(v)'), commit_on_the_successor(lab, 'CREATE TABLE payments(v)')
+    assert 'went back' in lab.must('status', 'a')['notice']
+
+
+def writes_nothing_into_the_next_database(lab, ask):
+    eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
+    create('a/n.db', 1, 3), shows('b/n.db', 1, 3), eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
+    eventually(lambda: not os.path.exists('b/n.db-wal')), (db := lab.waiting('b/n.db', 'applied:1')).execute(GROW)
+    ask('INSERT INTO t VALUES(5)'), db.execute(GROW)
+    assert values('a/n.db') == [1, 3]
+
+
+@case
+def a_connection_to_a_file_that_was_set_aside_writes_nothing_into_the_next_one(lab):
+    create(A), lab.cluster(), (ask := connect(lab, 'b/n.db'))('BEGIN; CREATE TABLE t(v); CREATE TABLE ballast(b); INSERT INTO t VALUES(2); COMMIT')
+    writes_nothing_into_the_next_database(lab, ask)
+    assert lab.saved('b') == [[2]]
+
+
+@case
+def an_unused_connection_to_a_deleted_database_writes_nothing_into_the_next_one(lab):
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='SELECT 1'), os.remove('a/n.db')
+    writes_nothing_into_the_next_database(lab, ask)
+    assert removed('b') == [[2]]
+
+
+@case
+def a_first_sync_waits_for_an_idle_connection_to_the_file_that_it_overwrites(lab):
+    create(A, 1, journal='delete'), os.mkdir('b', 0o700), shutil.copy(A, B), (ask := connect(lab, B))('INSERT INTO t VALUES(2)')
+    lab.must('init', A), start(lab, 'b', '--replace'), lab.add(A, 'b'), start(lab, 'a')
+    eventually(lambda: 'end that program' in lab.problems(B)), ask.close(), shows(B, 1)
+
+
+@case
+def a_counter_that_a_checksum_covers_stays_as_on_the_primary(lab):
+    subprocess.check_output(['sqlite3', A, '.filectrl reserve_bytes 8', 'CREATE TABLE t(v); VACUUM; PRAGMA journal_mode=WAL'])
+    shutil.copy(A, 'backup'), run(A, 'CREATE TABLE u(v); CREATE TABLE w(v); INSERT INTO t VALUES(1)'), lab.cluster(), os.rename('backup', A), shows(B)
+    counter = lambda path: subprocess.check_output(['od', '-j24', '-N4', path])
+    eventually(lambda: counter(B) == counter(A))
+
+
+@case
+def a_writer_of_a_file_that_was_set_aside_is_named(lab):
+    create(A), lab.cluster(), lab.stop('b'), create('b/n.db'), connect(lab, 'b/n.db')('INSERT INTO t VALUES(2)'), lab.start('b')
+    eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
