@@ -186,7 +186,7 @@ def a_checkpoint_that_lacks_room_gets_that_of_the_applied_records(lab):
 
 @case
 def records_of_an_earlier_epoch_leave_the_log_of_a_replica_that_catches_up(lab):
-    lab.small_disk('b'), set_up(lab), start(lab, 'c'), lab.add(A, 'c'), become_equal('a', 'c'), lab.stop('b')
+    lab.small_disk('b'), set_up(lab), start(lab, 'c', '--log-segment-bytes', '64MiB'), lab.add(A, 'c'), become_equal('a', 'c'), lab.stop('b')
     with contextlib.closing(lab.waiting(A, 'applied:1')) as db:
         grow_and_rewrite(db, 90)
     lab.kill('a'), lab.must('promote', 'c/x.db', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
