@@ -113,9 +113,10 @@ bool is_same_page(uint32_t pgno, const Bytes& one, const Bytes& other) {
 }
 
 Status keep_change_counter(MutableBytes page_1, const LastChanges::Read& target) {
-    DatabaseHeader present{};
+    DatabaseHeader next, present{};
+    std::copy_n(page_1.begin(), next.size(), next.begin());
+    if (may_have_checksums(next)) return ok_status();  // they cover the counter
     TANIST_TRY(target(0, present));
-    if (may_have_checksums(present)) return ok_status();  // they cover the counter
     const uint32_t least = load_be32(&present[kChangeCountersAt[0]]);
     const uint32_t lack = least - std::min(least, load_be32(&page_1[kChangeCountersAt[0]]));
     for (const size_t at : kChangeCountersAt)
