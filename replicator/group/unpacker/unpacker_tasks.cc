@@ -60,12 +60,14 @@ Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCo
 }
 
 // Returns what is known of the file under its new name. Nothing: it was not renamed. A reader's
-// WAL would stay under the old name, and SQLite would play back a journal of the new name.
+// WAL would stay under the old name, and SQLite would play back a journal of the new name. An idle
+// connection would join the file to the next WAL of the old name.
 std::optional<KnownFile> rename_at_rest(const Layout& layout, const Pack::Change& change,
                                         KnownFile known) {
     const std::string from = layout.path_of(change.old_name);
     const std::string to = layout.path_of(change.name);
-    if (!is_at_rest(from, known.place) || !check_mounts(layout, directory_part(change.name)) ||
+    if (!is_at_rest(from, known.place) || is_being_written(from) ||
+        !check_mounts(layout, directory_part(change.name)) ||
         !make_parents(layout.root(), change.name) || path_exists(to + "-wal") ||
         path_exists(to + "-journal") || !rename_to_new(from, to))
         return std::nullopt;
