@@ -84,6 +84,11 @@ bool has_lost_header(const std::string& path) {
     return file && file->read_exactly_at(0, header) && header == DatabaseHeader{};
 }
 
+bool is_locked_by_program(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && lock_on(*file, kDatabaseLocks) != LockKind::none;
+}
+
 Error written_by_other(const std::string& path) {
     return {Errc::busy, path + " is written by another program; end that program"};
 }
@@ -242,7 +247,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
             !doubted_ && (viewed || has_lost_header(path_) ||
                           (known_.tag != 0 && viewed.error().code == Errc::corrupt));
         const std::string folder = was_ours ? layout_.removed() : layout_.diverged_files();
-        if (!viewed && !is_absent) TANIST_TRY(make_way(folder));
+        if (!viewed && !is_absent) TANIST_TRY(set_aside(folder, true));
         TANIST_TRY(viewed ? replace(pack, packed, folder) : create(pack, packed));
         return true;
     }
@@ -537,23 +542,12 @@ Status FileCopy::replace(Pack& pack, const PackedFile& packed, const std::string
     TANIST_TRY(check_room_for_retry(packed));
     const Status written = write_new_file(path_, false, [&](File& file) {
         const Status filled = fill_from_pack(pack, packed, true, file);
-        return filled ? make_way(folder) : filled;
+        return filled ? set_aside(folder, true) : filled;
     });
     did_not_fit_ = !written && written.error().code == Errc::no_space;
     TANIST_TRY(written);
     known_ = {};
     return record_closed(packed);
-}
-
-// SQLite does not notice that a reader's file was replaced.
-Status FileCopy::make_way(const std::string& folder) {
-    const bool is_read = [&] {
-        const Result<File> former = File::open_unchecked(path_, File::Mode::read);
-        return former && lock_on(*former, kDatabaseLocks) != LockKind::none;
-    }();
-    TANIST_TRY(set_aside(folder));
-    if (is_read) report_former_file(layout_, name_ + " is a new file");
-    return ok_status();
 }
 
 // A file that is no database, or unknown and unreadable, never came from the pack, and stays.
@@ -565,8 +559,8 @@ Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     if (marked) {
         // A user's copy of a database has the mark, too.
         const int64_t was_ours = TANIST_TRY(known_.tag != 0 ? 1 : pack.count_changes(name_));
-        TANIST_TRY(
-            set_aside(doubted_ || was_ours == 0 ? layout_.diverged_files() : layout_.removed()));
+        TANIST_TRY(set_aside(
+            doubted_ || was_ours == 0 ? layout_.diverged_files() : layout_.removed(), false));
     } else if (marked.error().code != Errc::not_found && !is_no_database(marked.error()) &&
                !(marked.error().code == Errc::io && known_.tag == 0)) {
         return marked.error();
@@ -576,21 +570,23 @@ Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     return true;
 }
 
-Status FileCopy::set_aside(const std::string& folder) {
+// SQLite does not notice that a reader's file was replaced.
+Status FileCopy::set_aside(const std::string& folder, bool is_replaced) {
     const std::string to = TANIST_TRY(dated_path(folder, name_));
     // The pack cannot repair this copy after a power cut. A file that cannot be synced must go,
     // too.
     static_cast<void>(sync_database(path_));
-    const bool is_open = is_open_by_program(path_);
-    const Result<bool> was_idle = is_open ? move_from_idle_programs(path_, to) : false;
-    Status moved = was_idle ? ok_status() : was_idle.error();
-    if (was_idle && !*was_idle) moved = move_with_wal(path_, to);
-    if (!moved) {
-        static_cast<void>(remove_path(to + "-wal"));  // the next try has another name
-        return moved;
+    const bool is_locked = is_locked_by_program(path_);
+    const bool is_idle = !is_locked && is_open_by_program(path_);
+    if (!is_idle || !is_being_written(path_) || !move_from_idle_writers(path_, to)) {
+        if (Status moved = move_with_wal(path_, to); !moved) {
+            static_cast<void>(remove_path(to + "-wal"));  // the next try has another name
+            return moved;
+        }
     }
     // A file that did not come from the pack may lack the mark, so its program can still write.
-    if (*was_idle || (is_open && doubted_)) report_former_file(layout_, name_ + " was set aside");
+    if (is_idle || (is_locked && (is_replaced || doubted_)))
+        report_former_file(layout_, name_ + (is_replaced ? " is a new file" : " was set aside"));
     note(folder == layout_.removed() ? NoteLevel::info : NoteLevel::warning, "database set aside",
          {{"name", name_}, {"as", to}});
     return remove_wal_of(path_);

@@ -62,9 +62,8 @@ class FileCopy {
     Status check_room_for_retry(const PackedFile& packed) const;
     Status create(Pack& pack, const PackedFile& packed);
     Status replace(Pack& pack, const PackedFile& packed, const std::string& folder);
-    Status make_way(const std::string& folder);
     Result<bool> remove(Pack& pack, uint64_t bytes_max);
-    Status set_aside(const std::string& folder);
+    Status set_aside(const std::string& folder, bool is_replaced);
     bool is_untouched() const;
 
     const SqliteApi& api_;

@@ -8,6 +8,7 @@
 
 #include "replicator/group/file_view.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/database_header.h"
@@ -94,22 +95,27 @@ Status empty_in_place(File& file) {
 
 }  // namespace
 
-Result<bool> move_from_idle_programs(const std::string& from, const std::string& to) {
+bool move_from_idle_writers(const std::string& from, const std::string& to) {
     Result<File> file = File::open_unchecked(from, File::Mode::write);
+    const Result<FileStamp> stamp = stamp_of(from);
+    if (!file || !stamp || !check_room(from, 2 * stamp->bytes, directory_of(to))) return false;
+    const Status copied = write_new_file(to, true, [&](File& out) -> Status {
+        TANIST_TRY(copy_permissions(from, out));
+        return copy_content(*file, out);
+    });
+    // Readers go on during the copy, so the file may have changed.
     std::error_code failed;
-    if (!file || std::filesystem::hard_link_count(from, failed) != 1 ||
-        !try_lock(*file, kDatabaseLocks, LockKind::exclusive))
+    const bool is_locked = copied && try_lock(*file, kDatabaseLocks, LockKind::exclusive);
+    const Result<FileStamp> now = stamp_of(from);
+    if (!is_locked || !now || *now != *stamp ||
+        std::filesystem::hard_link_count(from, failed) != 1 ||
+        !link_or_copy(from + "-wal", to + "-wal") || !remove_path(from)) {
+        if (copied && !path_exists(from)) return true;  // the copy is the only one now
+        static_cast<void>(remove_path(to + "-wal"));
+        static_cast<void>(remove_path(to));
         return false;
-    TANIST_TRY(move_with_wal(from, to));
-    // From here on `to` is complete at any time. Without room for the copy, the program keeps its
-    // rows.
-    const std::string unfinished = unfinished_path(to);
-    Status done =
-        write_new_file(unfinished, true, [&](File& out) { return copy_content(*file, out); });
-    if (done) done = rename_path(unfinished, to);
-    if (done) done = sync_directory(directory_of(to));
-    if (done) static_cast<void>(empty_in_place(*file));
-    static_cast<void>(remove_path(unfinished));
+    }
+    if (sync_directory(directory_of(from))) static_cast<void>(empty_in_place(*file));
     return true;
 }
 

@@ -17,10 +17,10 @@ Status write_new_file(const std::string& path, bool synced,
 std::string unfinished_path(const std::string& path);
 // After a kill at any step, the database has its WAL beside it. The WAL also stays at `from`.
 Status move_with_wal(const std::string& from, const std::string& to);
-// The same for a file that programs have open, if none has a lock. Their next statement would join
-// it to the WAL of the next database of that name. So `to` is a copy, and the file that they keep
-// is emptied. False: nothing was done.
-Result<bool> move_from_idle_programs(const std::string& from, const std::string& to);
+// The same for a file that programs have open for writing, without a lock. Their next statement
+// would join it to the WAL of the next database of that name. So `to` is a copy, and the file that
+// they keep is emptied. False: nothing was done, as without room.
+bool move_from_idle_writers(const std::string& from, const std::string& to);
 void report_former_file(const Layout& layout,
                         const std::string& happened);  // a log line and a notice
 

@@ -105,8 +105,8 @@ def a_first_sync_waits_for_an_idle_connection_to_the_file_that_it_overwrites(lab
 
 @case
 def a_counter_that_a_checksum_covers_stays_as_on_the_primary(lab):
-    subprocess.check_output(['sqlite3', A, '.filectrl reserve_bytes 8', 'CREATE TABLE t(v); VACUUM; PRAGMA journal_mode=WAL'])
-    shutil.copy(A, 'backup'), run(A, 'CREATE TABLE u(v); CREATE TABLE w(v); INSERT INTO t VALUES(1)'), lab.cluster(), os.rename('backup', A), shows(B)
+    subprocess.check_output(['sqlite3', 'backup', '.filectrl reserve_bytes 8', 'CREATE TABLE t(v); VACUUM; PRAGMA journal_mode=WAL'])
+    create(A, journal='delete'), run(A, 'INSERT INTO t VALUES(1);' * 9), lab.cluster(), os.rename('backup', A), shows(B)
     counter = lambda path: subprocess.check_output(['od', '-j24', '-N4', path])
     eventually(lambda: counter(B) == counter(A))
 
@@ -115,3 +115,24 @@ def a_counter_that_a_checksum_covers_stays_as_on_the_primary(lab):
 def a_writer_of_a_file_that_was_set_aside_is_named(lab):
     create(A), lab.cluster(), lab.stop('b'), create('b/n.db'), connect(lab, 'b/n.db')('INSERT INTO t VALUES(2)'), lab.start('b')
     eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
+
+
+@case
+def an_unused_connection_to_a_renamed_database_writes_nothing_into_the_next_one(lab):
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='SELECT 1'), os.rename('a/n.db', 'a/m.db')
+    shows('b/m.db', 2), writes_nothing_into_the_next_database(lab, ask)
+
+
+@case
+def a_tool_that_reads_a_deleted_database_gets_all_of_it(lab):
+    create(A), create('a/n.db', 2, megabytes=1), lab.cluster(), (size := os.path.getsize('b/n.db'))
+    with open('b/n.db', 'rb') as tool:
+        os.remove('a/n.db'), eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
+        assert len(tool.read()) == size
+
+
+@case
+def the_saved_copy_of_an_open_file_keeps_its_mode(lab):
+    create(A), create('a/n.db', 2), lab.cluster(), os.chmod('b/n.db', 0o640), connect(lab, 'b/n.db')('', shown='SELECT 1'), os.remove('a/n.db')
+    eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
+    assert [os.stat(path).st_mode & 0o777 for path in glob.glob('b/.group-tanist/removed/*.db')] == [0o640]
