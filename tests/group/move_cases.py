@@ -155,7 +155,7 @@ def a_move_waits_for_a_replica_that_two_witnesses_could_elect(lab):
     create('a/x.db', 1)
     lab.cluster('ab'), lab.cluster('cdeuv', *AUTOMATIC)
     eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('gate') == 'open'), lab.kill('e')
-    assert 'too few replicas' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    assert 'too few replicas' in (said := str(lab.tanist('move', 'a/x.db', '--to', 'c'))), said
     lab.start('e'), lab.streams('c', 2), lab.must('move', 'a/x.db', '--to', 'c')
 
 

@@ -325,8 +325,10 @@ TEST_CASE_FIXTURE(Archive,
     std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40)};
     spans[0].end = position("1:9");
     spans[1].end = position("1:5");
-    CHECK(*choose_history(spans, position("1:7")) == &spans[0]);
+    CHECK(!choose_history(spans, position("1:7")));  // the later one may not have archived it yet
     CHECK(!choose_history(spans, position("1:3")));
+    spans[1].end = position("1:12");
+    CHECK(*choose_history(spans, position("1:11")) == &spans[1]);
     spans[1].origin.parent = {};
     CHECK(!choose_history(spans, Latest{}));
 }
