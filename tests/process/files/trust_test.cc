@@ -303,11 +303,12 @@ TEST_CASE_FIXTURE(Machine, "trust: a copied replica obeys no settings that came 
     write_text(dir.path("r.db-tanist/tanist.toml"), "listen = [\"tcp://127.0.0.1:9\"]\n");
     fs::create_directory(dir.path("copy"));
     REQUIRE(shell(dir, "cp -r r.db-tanist copy").code == 0);
-    const Outcome asked = shell(dir, kTanistd + " --db copy/r.db");
+    CHECK(shell(dir, kTanistd + " --db copy/r.db").says("was copied here"));
+    const Outcome asked = shell(dir, kTanistd + " --db copy/r.db" + listen);
     CHECK(asked.code == 3);
     CHECK_MESSAGE(asked.says("a new replica would lack its settings"), asked.text);
     fs::remove(dir.path("copy/r.db-tanist/tanist.toml"));
-    CHECK(shell(dir, kTanistd + " --db copy/r.db").says("neither primary nor replica yet"));
+    CHECK(Daemon(dir, {"--db", dir.path("copy/r.db"), "--listen", "tcp://127.0.0.1:*"}).ready());
     CHECK(fs::exists(dir.path("copy/r.db-tanist-copied/node")));
 }
 
