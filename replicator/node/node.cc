@@ -198,6 +198,8 @@ Status Node::start_threads() {
         invitations_ =
             TANIST_TRY(join_handler_.invite(endpoints_, options_.settings.invite_expires));
     }
+    if (control_->unfinished_hooks.load() != 0) role_.owe_hooks();
+    control_->unfinished_hooks.store(0);
     TANIST_TRY(change_.start());
     role_.run_missed_hooks();
     keep_replica_rule();

@@ -52,7 +52,7 @@
 //   copies        replica: refused copies of the primary    replica/receive/copy_detector.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
 //   led           replica: its last epoch as the primary    config/state/led.h
-//   missed-hook   the role has changed without a service    node/role/running_role.h
+//   missed-hook   the next service must run its hooks       node/role/running_role.h
 //   engine.log    messages of an engine that the extension started
 //
 // A directory of databases is a group. Its node's database is the pack, `<directory>/.group`.

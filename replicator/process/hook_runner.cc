@@ -7,10 +7,11 @@
 
 namespace tanist {
 
-void HookRunner::post(HookFacts facts) {
+void HookRunner::post(HookFacts facts, std::atomic<uint32_t>& unfinished) {
     if (facts.event != HookEvent::promote) end_primacy();
     if (command_of(settings_, facts.event).empty()) return;
-    posted_.put({std::move(facts), primacy_.load()});
+    ++unfinished;
+    posted_.put({std::move(facts), primacy_.load(), &unfinished});
     if (thread_.joinable()) return;
     if (const Status begun = try_thread([this] { thread_ = std::thread([this] { run(); }); });
         !begun)
@@ -29,8 +30,10 @@ void HookRunner::run() {
         const bool closed = posted_.closed();
         const auto posted = posted_.wait(1s);
         for (const Posted& one : posted) {
-            for (RateLimit errors{1min}; !try_hook(one, errors) && !posted_.closed();)
-                pause_for(200ms);
+            RateLimit errors{1min};
+            bool has_ended = false;
+            while (!(has_ended = try_hook(one, errors)) && !posted_.closed()) pause_for(200ms);
+            if (has_ended) --*one.unfinished;
         }
         if (posted.empty() && closed) return;
     }

@@ -521,6 +521,8 @@ struct ControlBlock {
     std::atomic<uint64_t> wal_bytes_max;    // of the last service; 0: as in tanist.toml
     std::atomic<uint64_t> unpacked_bytes;   // at least, of all files in the list of `unpacked_hash`
     std::atomic<uint64_t> archive_keep_ms;  // in force, which may be inherited; 0: not known
+    // Hooks that wait or run. It outlasts a kill, and unlike a file it needs no working disk.
+    std::atomic<uint32_t> unfinished_hooks;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -43,6 +43,28 @@ def a_waiting_on_promote_is_skipped_at_the_stop_of_a_voter(lab):
     assert 'promote' not in told_at_stop(lab)
 
 
+@case
+def the_next_service_runs_a_hook_that_waited_at_a_kill(lab):
+    queue_on_promote(lab, 'ab'), lab.kill('a'), os.remove('slow')
+    lab.start('a', '--on-promote', TELL.format(lab.folder)), lab.stop('a')
+    assert told() == ['promote']
+
+
+@case
+def the_next_service_ends_a_missed_hook_that_a_kill_has_interrupted(lab):
+    queue_on_promote(lab, 'ab'), lab.kill('a')
+    lab.start('a', '--on-promote', WAIT.format(lab.folder), '--hook-timeout', '10min'), eventually(told), lab.kill('a'), os.remove('slow')
+    lab.start('a', '--on-promote', TELL.format(lab.folder)), lab.stop('a')
+    assert told() == ['promote', 'promote']
+
+
+@case
+def a_start_repeats_no_hook_that_has_ended(lab):
+    create('a/x.db'), lab.must('init', 'a'), (hook := ('--on-fence', TELL.format(lab.folder) + '; false'))
+    lab.start('a', *hook), lab.must('fence', 'a'), lab.stop('a'), lab.start('a', *hook), lab.stop('a')
+    assert told() == ['fence']
+
+
 def lead_with_hooks(lab):
     create('a/x.db'), pathlib.Path('told').touch(), (tell := TELL.format(lab.folder))
     lab.cluster('abw', *AUTOMATIC, '--on-promote', tell, '--on-fence', tell), eventually(told)

@@ -177,7 +177,8 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                  .endpoint = site_.host.own_endpoint(),
                  .primary = primary,
                  .reason = reason,
-                 .lost_commits = lost_commits});
+                 .lost_commits = lost_commits},
+                site_.control->unfinished_hooks);
 }
 
 // A full disk must not stop a change of role.

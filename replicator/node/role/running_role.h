@@ -68,7 +68,7 @@ class RunningRole {
     // Runs the operator's hook with this node's present state.
     void run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                   uint64_t lost_commits);
-    // For a service, if the role has changed under an engine that stood in for it.
+    // For a service, if the role has changed under an engine, or a kill has interrupted its hooks.
     void run_missed_hooks();
     void owe_hooks();  // for run_missed_hooks() of this start, or of the next service
     // True if the last hook was on_promote. An earlier daemon may have run that.
