@@ -363,9 +363,10 @@ std::string Cluster::promote_any(int not_on) {
                 if (node == not_on || !daemon_runs(node)) continue;
                 const std::string promote = "promote " + path(node) + " --yes";
                 CommandEnd end = tanist(node, promote);
-                // The lost primary has announced commits that no replica got, so none was
-                // confirmed.
-                if (end.text.find("more commits when it was last heard") != std::string::npos)
+                // If this is the refusal, the plan has no other reason. So no replica got the
+                // commits that the lost primary announced, and none of them was confirmed.
+                if (end.text.find("last heard; they would be lost; to promote") !=
+                    std::string::npos)
                     end = tanist(node, promote + " --force --accept-loss --assert-fenced old");
                 if (end.code == 0) return true;
                 refused += name(node) + ": " + end.text;
