@@ -66,7 +66,7 @@ std::optional<KnownFile> rename_at_rest(const Layout& layout, const Pack::Change
                                         KnownFile known) {
     const std::string from = layout.path_of(change.old_name);
     const std::string to = layout.path_of(change.name);
-    if (!is_at_rest(from, known.place) || is_being_written(from) ||
+    if (!is_at_rest(from, known.place) || is_open_by_program(from) ||
         !check_mounts(layout, directory_part(change.name)) ||
         !make_parents(layout.root(), change.name) || path_exists(to + "-wal") ||
         path_exists(to + "-journal") || !rename_to_new(from, to))
