@@ -78,7 +78,8 @@ Status link_or_copy(const std::string& from, const std::string& to) {
     return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
 }
 
-// A connection that is in no transaction finds a read-only database without tables.
+// A connection that is in no transaction finds no database. If a later WAL brings a page 1, the old
+// pages must be gone, too.
 Status empty_in_place(File& file) {
     DatabaseHeader header;
     TANIST_TRY(file.read_exactly_at(0, header));
@@ -87,7 +88,7 @@ Status empty_in_place(File& file) {
     Bytes image(header.begin(), header.end());
     image.resize(page_bytes);
     image = moved_database(std::move(image), 0, {});
-    image[kReadVersionAt] = 1;  // so that it creates no WAL
+    image[kReadVersionAt] = kReadVersionDeleted;
     for (const size_t at : kChangeCountersAt) store_be32(&image[at], load_be32(&header[24]) + 1);
     TANIST_TRY(file.write_at(0, image));
     return file.truncate(page_bytes);

@@ -19,6 +19,9 @@ inline constexpr size_t kSchemaCookieAt = 40;
 inline constexpr unsigned char kWalModeVersion = 2;
 // The write version of what `tanist move` leaves behind. It is read-only in every role.
 inline constexpr unsigned char kWriteVersionMoved = 4;
+// The read version of a deleted file that a connection may still have open. SQLite then refuses
+// every statement. A write version stops no checkpoint, which would empty the next file's WAL.
+inline constexpr unsigned char kReadVersionDeleted = 3;
 inline constexpr size_t kSuccessorAt = 128;  // 8 bytes in the unused space of that page 1
 
 using DatabaseHeader = std::array<uint8_t, 100>;

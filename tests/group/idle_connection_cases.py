@@ -97,6 +97,24 @@ def an_unused_connection_to_a_deleted_database_writes_nothing_into_the_next_one(
 
 
 @case
+def an_unused_connection_to_a_deleted_database_cannot_checkpoint_the_next_one(lab):
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='SELECT 1'), os.remove('a/n.db')
+    eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
+    create('a/n.db', 1), shows('b/n.db', 1), eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
+    eventually(lambda: not os.path.exists('b/n.db-wal')), insert(db := lab.waiting('b/n.db', 'applied:1'), 3)
+    ask('PRAGMA wal_checkpoint'), db.execute('INSERT INTO ballast VALUES(1)')
+    assert values('a/n.db') == values('b/n.db') == [1, 3]
+
+
+@case
+def an_unused_reader_holds_up_no_commit_of_its_renamed_database(lab):
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'file:b/n.db?mode=ro'))('', shown='SELECT 1')
+    os.rename('a/n.db', 'a/m.db'), shows('b/m.db', 2), create('a/n.db', 7), shows('b/n.db', 7), ask('')
+    insert(lab.waiting('a/m.db', 'applied:1'), 3)
+    assert 'restart its readers' in lab.must('status', 'b')['notice']
+
+
+@case
 def a_first_sync_waits_for_an_idle_connection_to_the_file_that_it_overwrites(lab):
     create(A, 1, journal='delete'), os.mkdir('b', 0o700), shutil.copy(A, B), (ask := connect(lab, B))('INSERT INTO t VALUES(2)')
     lab.must('init', A), start(lab, 'b', '--replace'), lab.add(A, 'b'), start(lab, 'a')

@@ -41,6 +41,18 @@ def a_program_that_opened_the_file_of_a_failed_move_cannot_write_to_the_next_one
 
 
 @case
+def a_program_that_opened_the_file_of_a_failed_move_cannot_checkpoint_the_next_one(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        early = lab.spawn(['sqlite3', 'c/x.db'], 'early.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        print('SELECT 1;', file=early.stdin, flush=True), early.stdout.readline(), mover.terminate(), mover.wait()
+    lab.must('move', 'a/x.db', '--to', 'c'), eventually(lambda: not os.path.exists('c/x.db-wal'))
+    insert(db := lab.waiting('c/x.db', 'applied:1'), 2), early.communicate('PRAGMA wal_checkpoint;')
+    db.execute('INSERT INTO ballast VALUES(1)')
+    assert values('c/x.db') == values('d/x.db') == [1, 2]
+
+
+@case
 def a_move_whose_new_file_is_replaced_leaves_both_databases(lab):
     two_groups(lab)
     with waiting_move(lab) as mover:

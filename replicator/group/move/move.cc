@@ -327,11 +327,16 @@ Status Move::remove_target() {
     const Status marked = commit_moved(*target, first_page, from.first->identity(), {});
     for (int tries = 0; marked && tries < kMoveRoundsMax; ++tries, pause_for(kQuickRound)) {
         const auto written = target->checkpoint_passive();
-        if (written && written->backfilled == written->wal_frames) return remove_database(to.path);
+        if (written && written->backfilled == written->wal_frames) break;
     }
-    if (Result<File> file = File::open_unchecked(to.path, File::Mode::write))
-        static_cast<void>(file->write_at(kWriteVersionAt, ByteView(&kWriteVersionMoved, 1)));
-    return remove_database(to.path);
+    Result<File> file = File::open_unchecked(to.path, File::Mode::write);
+    const auto set = [&](size_t at, const unsigned char& version) {
+        if (file) static_cast<void>(file->write_at(at, ByteView(&version, 1)));
+    };
+    set(kWriteVersionAt, kWriteVersionMoved);
+    TANIST_TRY(remove_path(to.path));
+    set(kReadVersionAt, kReadVersionDeleted);  // the packer must not find this
+    return remove_wal_of(to.path);
 }
 
 Status Move::copy_changes() {
