@@ -303,3 +303,21 @@ def a_replica_that_lacks_room_keeps_the_records_that_the_primary_has_not_synced(
         program(large), eventually(lambda: lab.problems('b/x.db')), time.sleep(2), boot(lab)  # retention runs once a second
     start(lab, 'a'), Program(lab, 'INSERT INTO t VALUES(20)'), become_equal('a', 'b')
     assert 'has them again from a replica' in open('a.log').read()
+
+
+def keeps_twenty_after(lab, disturb):
+    """The writer has restarted a WAL, so it takes the next salts from the wal-index."""
+    set_up(lab), (writer := Program(lab, 'PRAGMA synchronous=NORMAL;' + OTHER_TABLE + 'PRAGMA wal_checkpoint(TRUNCATE)'))
+    disturb(writer), writer(TWENTY), both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_takes_no_confirmed_commit_after_a_rollback_in_an_empty_wal(lab):
+    keeps_twenty_after(lab, lambda _: Program(lab, 'BEGIN; INSERT INTO ballast VALUES(randomblob(3000000)); ROLLBACK'))
+
+
+@case
+def power_cut_takes_no_confirmed_commit_after_a_truncation_without_the_extension(lab):
+    def truncate(writer):
+        writer(OTHER_TABLE), Program(lab, 'PRAGMA wal_checkpoint(TRUNCATE)', extension=False), lab.must('verify', DB)
+    keeps_twenty_after(lab, truncate)

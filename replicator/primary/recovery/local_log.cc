@@ -35,8 +35,9 @@ Result<bool> ends_at(const RecordHeader& record, const WalEnd& wal, const ShowsC
            record.wal.checksum_b == wal.checksum_b;
 }
 
+// A WAL may follow its own empty state. That says nothing about its commits.
 bool is_noted_to_follow(const RecordHeader& record, const WalEnd& wal) {
-    return wal.after && wal.after->salt1 == record.wal.salt1 &&
+    return wal.after && wal.after->frame != 0 && wal.after->salt1 == record.wal.salt1 &&
            wal.after->salt2 == record.wal.salt2;
 }
 

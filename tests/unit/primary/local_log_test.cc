@@ -153,6 +153,17 @@ TEST_CASE("own_tail: a WAL that is noted to follow the log's last lacks nothing"
     CHECK(tail.kind(7000, 4) == OwnPlace::Kind::unknown);
 }
 
+TEST_CASE("own_tail: a WAL that is noted to follow its own empty state lacks its later commits") {
+    Tail tail;
+    const LogPoint before = tail.add(RecordKind::commit, 5, 9);
+    const LogPoint first = tail.add(RecordKind::commit, 6, 1);
+    tail.add(RecordKind::commit, 6, 2);
+    tail.after = WalMoment{1, 6, 6, 0};
+    CHECK(tail.find(6, 0).from == before);
+    CHECK(tail.find(6, 1).from == first);
+    CHECK(tail.kind(0, 0) == OwnPlace::Kind::unknown);  // its header is torn
+}
+
 // Found by tests/crash: after the recovery of an empty WAL, the next WAL has random salts.
 TEST_CASE("own_tail: a log that ends where the WAL was empty lacks nothing") {
     Tail tail;
