@@ -73,13 +73,13 @@ def kill_in_wal_sync(begin):
 class Program:
     """One connection in a process of the primary's machine. A call runs a script."""
 
-    def __init__(self, lab, script, extension=True):
+    def __init__(self, lab, script, extension=True, psow=1):
         with on_failing_disk(lab):
             self.process = lab.spawn([sys.executable, '-uc', f"""if 1:
                 import sqlite3, sys
                 (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
                 {extension} and loader.load_extension('{lab.build}/tanist.so')
-                db = sqlite3.connect('{DB}', timeout={PATIENCE})
+                db = sqlite3.connect('file:{DB}?psow={psow}', uri=True, timeout={PATIENCE})
                 for script in sys.stdin:
                     db.executescript(script), print()
                 db.close()"""], 'program.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=lambda: enter_machine('a'))
@@ -296,7 +296,7 @@ def a_replica_that_lacks_room_keeps_the_records_that_the_primary_has_not_synced(
     lab.small_disk('b'), make_database(lab), lab.must('init', DB), lab.serve('b', '--db', 'b/x.db', '--log-bytes-max', '8MiB')
     pathlib.Path(DB + '-tanist/tanist.toml').write_text('ack = "durable:1"\n'), lab.add(DB, 'b'), start(lab, 'a')
     program = Program(lab, 'PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0;' + OTHER_TABLE)
-    eventually(lambda: (log := lab.must('status', DB)['log'])['durable'] == log['end']), sync('-f', 'a'), pathlib.Path('hang').touch()
+    await_synced_log(lab), sync('-f', 'a'), pathlib.Path('hang').touch()
     program((large := 'INSERT INTO ballast VALUES(randomblob(200000));') * 13 + TWENTY), shows('b/x.db', *range(20))
     eventually(lambda: not os.path.getsize('b/x.db-wal'))
     with full_disk('b'):
@@ -321,3 +321,32 @@ def power_cut_takes_no_confirmed_commit_after_a_truncation_without_the_extension
     def truncate(writer):
         writer(OTHER_TABLE), Program(lab, 'PRAGMA wal_checkpoint(TRUNCATE)', extension=False), lab.must('verify', DB)
     keeps_twenty_after(lab, truncate)
+
+
+def commit_with_padding(lab):
+    """Without powersafe overwrite, SQLite repeats a commit's last frame up to the sector's end."""
+    set_up(lab)
+    return Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE, psow=0)
+
+
+def await_synced_log(lab):
+    eventually(lambda: (log := lab.must('status', DB)['log'])['durable'] == log['end'])
+
+
+@case
+def a_killed_engine_finds_no_gap_after_a_commit_with_padding(lab):
+    program = commit_with_padding(lab)
+    lab.must('verify', DB), lab.kill('a'), start(lab, 'a'), program(TWENTY)
+    assert 'warning replicas must compare' not in open('a.log').read()
+
+
+@case
+def power_cut_after_a_commit_with_padding_takes_no_later_commit(lab):
+    commit_with_padding(lab), sync(DB + '-wal')
+    Program(lab, 'PRAGMA synchronous=NORMAL;' + TWENTY), both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_that_tears_only_the_padding_needs_no_operator(lab):
+    commit_with_padding(lab)(f'PRAGMA tanist_ack=async; BEGIN; {TWENTY} COMMIT'), shows('b/x.db', *range(20))
+    await_synced_log(lab), both_have_twenty_after_a_boot(lab)

@@ -106,7 +106,9 @@ CapturePoint resume_point(const CapturePoint& logged, const ControlNotes& notes,
     }
     if (salt == salt_of(logged.wal) && notes.captured.frame == logged.wal.frame) {
         later.wal.change = notes.captured.change;
-    } else if (salt != salt_of(logged.wal) && notes.captured.frame == 0) {
+    } else if (salt == salt_of(logged.wal) ? notes.captured.frame > logged.wal.frame
+                                           : notes.captured.frame == 0) {
+        // A held-back commit's record lacks the padding frames that SQLite has added since.
         later.wal = notes.captured;
     } else {
         return logged;

@@ -49,7 +49,8 @@ CaptureDecision decide_capture(const CapturePoint& known, const WalIndexHeader& 
 // The control block's view of the time after the log's last record. Valid only in this boot.
 struct ControlNotes {
     // The newest place at which the engine announced that the log has everything. The engine gets
-    // there without a record by marking iChange, or by restarting a WAL that the log has whole.
+    // there without a record by marking iChange, by passing padding frames, or by restarting a WAL
+    // that the log has whole.
     WalPoint captured;
     // The newest WAL that the engine or a program with the extension began.
     WalSalt begun;

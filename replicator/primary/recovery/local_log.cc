@@ -19,15 +19,29 @@ constexpr int kWalsMax = 3;
 // How many restarts of the WAL may have left nothing durable in the log. A WAL that was removed and
 // created anew has a random salt.
 constexpr uint32_t kRestartsMax = 4096;
+constexpr uint32_t kPaddingFramesMax = 128;  // a sector has at most 64 KiB
 constexpr auto kReplayLockPatience = std::chrono::seconds(10);
 
 bool same_wal(const RecordHeader& record, const WalEnd& wal) {
     return record.wal.salt1 == wal.salt1 && record.wal.salt2 == wal.salt2;
 }
 
+// Without powersafe overwrite, SQLite repeats a commit's last frame up to the sector's end. A
+// record may name any of those frames, and a power cut may leave any number of them.
+Result<bool> differs_only_by_padding(const RecordHeader& record, const WalEnd& wal) {
+    const auto [first, last] = std::minmax(record.wal.frame, wal.frame);
+    if (first == 0 || last - first > kPaddingFramesMax || !wal.sum_of_padding) return false;
+    const WalChecksum sum = TANIST_TRY(wal.sum_of_padding(first, last - first));
+    if (sum == WalChecksum{}) return false;
+    if (last == record.wal.frame)
+        return sum == WalChecksum{record.wal.checksum_a, record.wal.checksum_b};
+    return sum == WalChecksum{wal.checksum_a, wal.checksum_b} ? wal.passes_through(record) : false;
+}
+
 // A held-back commit was logged before SQLite computed its checksums, so compare its pages.
 Result<bool> ends_at(const RecordHeader& record, const WalEnd& wal, const ShowsCommit& shows) {
-    if (!same_wal(record, wal) || record.wal.frame != wal.frame) return false;
+    if (!same_wal(record, wal)) return false;
+    if (record.wal.frame != wal.frame) return differs_only_by_padding(record, wal);
     if (wal.frame == 0) return record.kind != RecordKind::commit;
     const bool summed = record.wal.checksum_a != 0 || record.wal.checksum_b != 0;
     if (!summed && record.kind == RecordKind::commit) return shows(record);
@@ -87,12 +101,29 @@ Result<bool> passes_through(SqliteHandle& handle, Log& log, const RecordHeader& 
     return std::ranges::equal(logged, ByteView(frame).subspan(kWalFrameHeaderBytes));
 }
 
+Result<WalChecksum> sum_of_padding(SqliteHandle& handle, const WalIndexHeader& wal, uint32_t number,
+                                   uint32_t copies) {
+    Bytes frame(kWalFrameHeaderBytes + wal.page_bytes);
+    TANIST_TRY(handle.read_wal(wal_frame_offset(number, wal.page_bytes), frame));
+    WalFrameHeader header = decode_wal_frame_header(frame);
+    if (header.db_pages == 0) return WalChecksum{};
+    for (uint32_t copy = 0; copy < copies; ++copy) {
+        encode_wal_frame_header(header.pgno, header.db_pages, wal.salt, wal.big_endian_checksums,
+                                ByteView(frame).subspan(kWalFrameHeaderBytes), header.checksum,
+                                MutableBytes(frame).first(kWalFrameHeaderBytes));
+    }
+    return header.checksum;
+}
+
 // SQLite reads the header of a WAL only if a frame follows it.
 Result<WalEnd> read_wal_end(SqliteHandle& handle, Log& log, const WalIndexHeader& now) {
     WalEnd end{now.salt.salt1, now.salt.salt2, now.max_frame, now.frame_checksum.a,
                now.frame_checksum.b};
     end.passes_through = [&](const RecordHeader& record) {
         return passes_through(handle, log, record);
+    };
+    end.sum_of_padding = [&handle, now](uint32_t frame, uint32_t copies) {
+        return sum_of_padding(handle, now, frame, copies);
     };
     if (end.frame != 0) return end;
     uint8_t bytes[kWalHeaderBytes];

@@ -39,6 +39,8 @@ struct WalEnd {
     std::optional<WalMoment> after = {};
     // Whether the frame that a record of this WAL names is that record's last frame.
     std::function<Result<bool>(const RecordHeader&)> passes_through = {};
+    // The checksum after `copies` repetitions of this frame. Zero: the frame ends no commit.
+    std::function<Result<WalChecksum>(uint32_t frame, uint32_t copies)> sum_of_padding = {};
 };
 
 // Where the database stands in the history of its log.

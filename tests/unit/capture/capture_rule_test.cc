@@ -82,6 +82,13 @@ TEST_CASE("capture_rule: what was announced after the last record is where to go
     CHECK(resume_point(logged, notes(kRestarted), now).wal == kRestarted);
 }
 
+TEST_CASE("capture_rule: padding that was announced is no commit, until a recovery") {
+    const WalPoint padded{100, 7, 6, kMarked, 0, 0};
+    const CapturePoint logged = known(5, kMarked, false);
+    CHECK(resume_point(logged, notes(padded), header(100, 6, kMarked)).wal == padded);
+    CHECK(resume_point(logged, notes(padded), header(100, 6, 0)).wal == logged.wal);
+}
+
 TEST_CASE("capture_rule: after a recovery the salts show what the present WAL follows") {
     const CapturePoint logged = known(5, 3, false);
     CHECK(resume_point(logged, notes(kRestarted), header(101, 2, 4)).wal == kRestarted);
