@@ -3,6 +3,7 @@ import shutil
 import signal
 
 from groups import *
+from sync_cases import A, B, set_up, start
 
 
 @case
@@ -145,6 +146,29 @@ def the_export_of_a_saved_database_has_a_change_at_the_end_of_a_long_row(lab):
     lab.start('a'), become_equal('b', 'a'), lab.streams('b'), lab.must('diverged', 'export', 'a', 'x.db', 'out')
     with stock('out') as out:
         assert out.execute('SELECT trim(here), trim(now) FROM tanist_row').fetchall() == [('b', 'a')]
+
+
+def export_after_vacuum(lab, script):
+    """The successor changes the layout of its pages. Only the short row has diverged."""
+    create(A, "printf('%9000s', 'a')", 1), set_up(lab), lab.kill('b')
+    (db := lab.connect(A)).executescript('UPDATE t SET v = 2 WHERE v = 1; SELECT tanist_position()'), db.close(), lab.kill('a')
+    start(lab, 'b'), lab.fail_over(new=B), start(lab, 'a'), become_equal('b', 'a'), lab.kill('b')
+    subprocess.check_output(['sqlite3', B, *script]), start(lab, 'b'), become_equal('b', 'a')
+    name = lab.must('diverged', 'list', A)['diverged'][0]['name']
+    eventually(lambda: 'error' not in lab.tanist('diverged', 'export', A, name, 'out'))
+    with stock('out') as out:
+        return out.execute('SELECT kind, here, now FROM tanist_row').fetchall(), out.execute('SELECT * FROM tanist_schema').fetchall()
+
+
+@case
+def an_export_has_only_the_diverged_row_after_another_page_size(lab):
+    script = 'PRAGMA journal_mode=delete; PRAGMA page_size=1024; VACUUM; PRAGMA journal_mode=wal'
+    assert export_after_vacuum(lab, [script]) == ([('changed', 2, 1)], [])
+
+
+@case
+def an_export_has_only_the_diverged_row_after_other_reserved_bytes(lab):
+    assert export_after_vacuum(lab, ['.filectrl reserve_bytes 12', 'VACUUM']) == ([('changed', 2, 1)], [])
 
 
 @case

@@ -223,20 +223,20 @@ class Scratch {
     sqlite3* db_ = nullptr;
 };
 
-RowSide side_of(PageImages pages, uint32_t usable_bytes) {
-    RowSide side{std::move(pages), {}};
-    for (const SchemaEntry& entry : read_schema(side.pages, usable_bytes)) {
+RowSide side_of(PageImages pages, ByteView first_page) {
+    RowSide side{std::move(pages), usable_bytes_of(first_page), {}};
+    for (const SchemaEntry& entry : read_schema(side.pages, side.usable_bytes)) {
         Scratch scratch;
         if (auto shape = scratch.shape_of(entry)) side.tables.push_back(std::move(*shape));
     }
     return side;
 }
 
-Status write_schemas(SqliteHandle& out, const RowSide& here, const RowSide& now, uint32_t usable) {
+Status write_schemas(SqliteHandle& out, const RowSide& here, const RowSide& now) {
     std::map<std::string, std::pair<SqlValue, SqlValue>> both;
-    for (const SchemaEntry& entry : read_schema(here.pages, usable))
+    for (const SchemaEntry& entry : read_schema(here.pages, here.usable_bytes))
         both[entry.name].first = SqlText{entry.sql};
-    for (const SchemaEntry& entry : read_schema(now.pages, usable))
+    for (const SchemaEntry& entry : read_schema(now.pages, now.usable_bytes))
         both[entry.name].second = SqlText{entry.sql};
     for (const auto& [name, sql] : both) {
         if (sql.first == sql.second) continue;
@@ -252,22 +252,22 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
     const auto first = pages.here(1);
     if (!first || first->size() < 100) return ok_status();
     if ((*first)[kEncodingAt + 3] != kUtf8) return ok_status();  // other encodings: pages only
-    const uint32_t usable = usable_bytes_of(*first);
     std::set<uint32_t> changed;
     for (const auto& [pgno, image] : last) changed.insert(pgno);
     // An equal leaf may have been freed since, or may lead to other overflow pages.
     for (uint32_t pgno = 1; pgno <= pages.whole_pages(); ++pgno) changed.insert(pgno);
-    RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, usable);
-    const RowSide now = side_of([&](uint32_t pgno) { return pages.now(pgno); }, usable);
+    RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, *first);
+    const RowSide now =
+        side_of([&](uint32_t pgno) { return pages.now(pgno); }, pages.now(1).value_or(*first));
     here.is_saved = [&](uint32_t pgno) { return pages.is_saved(pgno); };
     // The present rows of these tables are unknown, so "only here" may be wrong.
     std::set<std::string> unread;
-    for (const SchemaEntry& entry : read_schema(now.pages, usable)) {
+    for (const SchemaEntry& entry : read_schema(now.pages, now.usable_bytes)) {
         if (entry.sql.starts_with("CREATE TABLE ")) unread.insert(entry.name);
     }
     for (const TableShape& table : now.tables) unread.erase(table.name);
-    Status written = write_schemas(out, here, now, usable);
-    understood = compare_rows(here, now, usable, changed, [&](const RowDifference& one) {
+    Status written = write_schemas(out, here, now);
+    understood = compare_rows(here, now, changed, [&](const RowDifference& one) {
         if (!written) return;
         const bool doubted = one.doubted || !pages.has_context() || unread.contains(one.table);
         written = out.run("INSERT INTO tanist_row VALUES(" + sql_literal(SqlText{one.table}) + "," +

@@ -73,14 +73,14 @@ class TableComparison {
 
 }  // namespace
 
-std::set<uint32_t> compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
+std::set<uint32_t> compare_rows(const RowSide& here, const RowSide& now,
                                 const std::set<uint32_t>& changed, const TakeDifference& take) {
     std::set<uint32_t> understood;
     for (const TableShape& shape : here.tables) {
         const auto found = std::ranges::find(now.tables, shape.name, &TableShape::name);
         const TableShape other = found == now.tables.end() ? TableShape{} : *found;
-        TableComparison table(shape, other, {now.pages, usable_bytes, other.root}, take);
-        const TableTree tree(here.pages, usable_bytes, shape.root);
+        TableComparison table(shape, other, {now.pages, now.usable_bytes, other.root}, take);
+        const TableTree tree(here.pages, here.usable_bytes, shape.root);
         for (const TableTree::Span& span : tree.leaves()) {
             auto leaf = changed.contains(span.pgno) ? tree.leaf(span) : std::nullopt;
             if (!leaf) continue;

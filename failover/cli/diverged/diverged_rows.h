@@ -35,13 +35,14 @@ struct TableShape {
 
 struct RowSide {
     PageImages pages;
+    uint32_t usable_bytes = 0;  // of a page; a VACUUM may have changed it
     std::vector<TableShape> tables;
     std::function<bool(uint32_t pgno)> is_saved = {};  // false: `pages` has the present one
 };
 
 using TakeDifference = std::function<void(const RowDifference&)>;
 // Returns the pages of `changed` whose rows were all read.
-std::set<uint32_t> compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
+std::set<uint32_t> compare_rows(const RowSide& here, const RowSide& now,
                                 const std::set<uint32_t>& changed, const TakeDifference& take);
 
 }  // namespace tanist
