@@ -25,6 +25,7 @@ inline std::string directory_part(const std::string& name) {  // "" or "tenants/
 
 // A durable set of names, one a line. An empty set has no file.
 using NameSet = std::set<std::string>;
+std::string say_names(const NameSet& names);  // the first ten, and how many more
 Result<NameSet> read_names(const std::string& path);
 // For a set whose loss would lose commits. corrupt: the file is empty, zeroed or cut in a line.
 Result<NameSet> read_whole_names(const std::string& path, const std::string& remedy);

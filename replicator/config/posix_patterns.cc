@@ -212,6 +212,18 @@ bool follows_pack(const Layout& group, const std::string& name) {
     return !behind || behind->contains(name);
 }
 
+std::string say_names(const NameSet& names) {
+    constexpr size_t kNamedMax = 10;
+    std::string text;
+    size_t named = 0;
+    for (const std::string& name : names) {
+        if (named == kNamedMax)
+            return text + " and " + std::to_string(names.size() - named) + " more";
+        text += (named++ == 0 ? "" : ", ") + name;
+    }
+    return text;
+}
+
 Result<NameSet> read_names(const std::string& path) {
     const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
     const std::vector<std::string> lines = split_lines({text.begin(), text.end()});
@@ -439,8 +451,9 @@ Status refuse_link_out_of_group(const std::string& given_name, const Layout& fil
 }
 
 std::string advise_set_up(const Layout& layout) {
-    const auto around =
-        find_group_above(layout.db, [](const Patterns&, const std::string&) { return true; });
+    const auto around = find_group_above(layout.db, [](const Patterns&, const std::string& name) {
+        return !is_beside_database(name);
+    });
     if (!around || layout.is_group()) return "tanist init " + layout.argument();
     return "tanist init " + around->group.argument() +
            " with one more --pattern, because that group's patterns leave the file out";

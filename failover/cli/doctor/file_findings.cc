@@ -19,18 +19,6 @@ std::optional<DatabaseHeader> read_header(const std::string& path) {
     return header;
 }
 
-std::string say_names(const NameSet& names) {
-    constexpr size_t kNamedMax = 10;
-    std::string text;
-    size_t named = 0;
-    for (const std::string& name : names) {
-        if (named == kNamedMax)
-            return text + " and " + std::to_string(names.size() - named) + " more";
-        text += (named++ == 0 ? "" : ", ") + name;
-    }
-    return text;
-}
-
 void find_checksums(const Layout& layout, Findings& findings) {
     const Result<std::vector<std::string>> names =
         layout.is_group() ? list_files(layout) : std::vector{base_name(layout.db)};
@@ -76,7 +64,8 @@ void collect_unmatched(const Layout& layout, const Patterns& patterns, const std
     for (const std::string& entry : *entries) {
         const std::string name = directory + entry;
         const std::string path = layout.path_of(name);
-        if (!check_name(name) || !link_target(path).empty()) continue;
+        if (entry.starts_with('.') || entry.ends_with("-tanist") || !link_target(path).empty())
+            continue;
         if (depth > 0) collect_unmatched(layout, patterns, name + "/", depth - 1, found);
         if (patterns.match(name) || !read_header(path)) continue;
         if (const Layout own(path); !path_exists(own.node()) && !find_group(own))
@@ -92,9 +81,12 @@ void find_unmatched(const Layout& layout, Findings& findings) {
     for (const std::string& directory : directories)
         collect_unmatched(layout, *patterns, directory, 1, found);
     if (found.empty()) return;
-    findings.warns("group",
-                   "these databases match no pattern, and are not replicated: " + say_names(found),
-                   "if they should be, give all patterns on the primary to: tanist init --pattern");
+    findings.warns(
+        "group", "these databases match no pattern, and are not replicated: " + say_names(found),
+        std::ranges::all_of(found, [](const auto& name) { return check_name(name).ok(); })
+            ? "if they should be, give all patterns on the primary to: tanist init --pattern"
+            : "if they should be, rename them; no pattern matches a name that ends in -wal, -shm "
+              "or -journal");
 }
 
 }  // namespace
