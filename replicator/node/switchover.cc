@@ -233,11 +233,16 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     if (!describe_changed_file(site_.layout, Role::primary).empty())
         warn("the file was touched or written past SQLite here, and a switchover undoes that");
     if (!said.stock_connections.empty()) warn("on " + target.name + ", " + said.stock_connections);
+    NameSet files;
     for (const GroupProblem& problem : read_group_problems(site_.layout)) {
+        if (!problem.name.starts_with('.')) files.insert(problem.name);
         if (!problem.name.starts_with("./")) continue;
         warn("the directory " + problem.name + " has a problem here, so all nodes go on with " +
              target.name + "'s databases in it");
     }
+    if (!files.empty())
+        warn("all nodes go on with what " + target.name +
+             " has of these files, which have a problem here: " + say_names(files));
     if (!warning.empty()) begun.result["warning"] = warning;
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)

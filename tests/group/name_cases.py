@@ -189,3 +189,16 @@ def a_replica_goes_on_when_its_own_inner_group_has_left_the_patterns(lab):
     eventually(lambda: 'is another group' in lab.problems('b')), lab.stop('a'), lab.must('init', 'a', '--drop', '--pattern', '*.db')
     lab.start('a'), eventually(lambda: not lab.problems('b')), lab.streams('a')
     assert values('b/sub/t.db') == [7]
+
+
+@case
+def a_database_whose_name_ends_like_a_journal_is_named(lab):
+    create('a/x'), create('a/daily-journal'), lab.must('init', 'a', '--pattern', '*'), lab.start('a')
+    assert 'not replicated: daily-journal' in str(lab.tanist('doctor', 'a'))
+    assert '--pattern' not in str(lab.tanist('status', 'a/daily-journal'))
+
+
+@case
+def a_switchover_names_an_emptied_database_that_it_brings_back(lab):
+    create('a/x.db', 1), create('a/y.db'), lab.cluster(), os.truncate('a/x.db', 0), eventually(lambda: lab.databases('a')['problems'])
+    assert 'x.db' in lab.must('switchover', 'a')['warning']
