@@ -313,6 +313,13 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
     return all;
 }
 
+Result<Patterns> keep_packed_patterns(const SqliteApi& api, const Layout& layout) {
+    const Patterns own = TANIST_TRY(patterns_of_primary(api, layout));
+    const Patterns packed = TANIST_TRY(patterns_in(api, layout.db));
+    if (own != packed) TANIST_TRY(replace_patterns(api, layout, packed));
+    return own.without(packed.as_set());
+}
+
 Status replace_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns) {
     const Patterns packed =
         path_exists(layout.db) ? TANIST_TRY(patterns_in(api, layout.db)) : Patterns();

@@ -21,6 +21,9 @@ Status check_pack(const SqliteApi& api, const std::string& path);
 // Returns the file's patterns and the pack's patterns that were not dropped, and writes the file.
 // If that file is lost or damaged, or the node was just promoted, only the pack's patterns count.
 Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout);
+// For a primary that may follow another one. Takes back what `tanist init` has changed since the
+// last round. Returns the patterns that it had added.
+Result<Patterns> keep_packed_patterns(const SqliteApi& api, const Layout& layout);
 // invalid: the patterns reach into another group.
 Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);
 // refused: the replicas would delete a database that the new patterns leave out.

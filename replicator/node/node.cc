@@ -250,6 +250,8 @@ void Node::repeat_failed_steps() {
     keep_replica_rule();
     note_service_settings();
     open_admin_socket();
+    show_step(Topic::patterns,
+              "a pattern of this node is not in force: ", role_.check_own_patterns());
 }
 
 void Node::show_step(Topic topic, const std::string& effect, const Status& outcome) {

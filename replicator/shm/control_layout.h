@@ -277,6 +277,7 @@ enum class Topic : uint32_t {
     hook = 36,            // a later hook succeeds
     service = 38,         // Layout::service() is written
     no_voters = 39,       // the voters are founded, or the role changes
+    patterns = 40,        // the group has each pattern of this replica
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

@@ -278,6 +278,35 @@ def a_group_that_has_lost_its_pack_keeps_its_patterns(lab):
     lab.must('init', 'a'), lab.start('a'), run('a/eu/y.db', 'INSERT INTO t VALUES(2)'), shows('b/eu/y.db', 1, 2)
 
 
+def keeps_files_of_late_init(lab, take_over, *cluster):
+    os.mkdir('a/eu'), create('a/x.db'), create('a/eu/y.db', 1), lab.cluster(*cluster), create(take_over() + '/new.db', 2)
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.start('a')
+    eventually(lambda: 'the group lacks eu/*.db' in lab.must('status', 'a')['notice']), shows('a/new.db', 2)
+    assert values('a/eu/y.db') == [1] and not is_read_only('a/eu/y.db')
+
+
+@case
+def a_superseded_primary_keeps_the_files_of_a_pattern_from_init(lab):
+    keeps_files_of_late_init(lab, lambda: lab.fail_over() or 'b')
+
+
+@case
+def a_former_leader_keeps_the_files_of_a_pattern_from_init(lab):
+    def elect_another():
+        eventually(lambda: all((lab.must('status', node)['failover'] or {}).get('eligible') for node in 'bc')), lab.kill('a')
+        return lab.leader()
+    keeps_files_of_late_init(lab, elect_another, 'abc', *AUTOMATIC)
+
+
+@case
+def a_replica_names_a_configured_pattern_until_the_primary_has_it(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('b'), os.mkdir('a/eu')
+    for node in 'ab':
+        pathlib.Path(node + '.toml').write_text(f'[group]\npath="{node}"\n[[directory]]\npath="{node}/eu"\n')
+    lab.serve('b', '--config', 'b.toml'), eventually(lambda: 'the group lacks eu/*.db' in lab.must('status', 'b')['notice'])
+    lab.kill('a'), lab.serve('a', '--config', 'a.toml'), eventually(lambda: not lab.must('status', 'b')['notice'])
+
+
 @case
 def a_superseded_primary_keeps_the_files_of_a_pattern_that_came_too_late(lab):
     os.mkdir('a/eu'), create('a/x.db'), create('a/eu/y.db', 1), lab.cluster(), lab.stop('a'), lab.fail_over()

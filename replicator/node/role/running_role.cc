@@ -3,6 +3,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -72,6 +73,12 @@ bool RunningRole::was_cut_short() const {
 Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
                                  const Furthest& furthest) {
     const bool votes = site_.host.epoch_guard().votes();
+    // A new pattern would displace the files that only this node has. The engine reports an error.
+    if (site_.layout.is_group() &&
+        (file_.superseded_by.value != 0 || furthest.end.epoch > file_.epoch)) {
+        const Result<Patterns> added = keep_packed_patterns(site_.api, site_.layout);
+        if (added && *added != Patterns()) late_patterns_ = *added;
+    }
     EngineOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
@@ -165,6 +172,18 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 }
 
 // -- others
+
+// A primary's packer reports the configured ones.
+Status RunningRole::check_own_patterns() const {
+    if (!replica() || !site_.layout.is_group()) return ok_status();
+    const Patterns own = TANIST_TRY(late_patterns_.with(site_.options.patterns));
+    if (own == Patterns()) return ok_status();
+    const std::string missing = own.first_missing_in(TANIST_TRY(Patterns::read(site_.layout)));
+    if (missing.empty()) return ok_status();
+    return invalid("the group lacks " + missing +
+                   ", so those files are not replicated; restart the primary's tanistd with it, "
+                   "between tanist pause and tanist resume");
+}
 
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {

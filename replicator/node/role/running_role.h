@@ -65,6 +65,8 @@ class RunningRole {
     void end_daemon(const Error& why);
     void end_daemon_without_role(const Error& why);  // only if no role runs
 
+    // invalid: this is a replica, and its group lacks a pattern that its operator has given it.
+    Status check_own_patterns() const;
     // Runs the operator's hook with this node's present state.
     void run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                   uint64_t lost_commits);
@@ -104,6 +106,7 @@ class RunningRole {
     const Site& site_;
     HookRunner& hooks_;
     StockConnections stock_connections_;
+    Patterns late_patterns_;  // `tanist init` has added them after another node took over
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<int64_t> candidate_from_ns_{0};
