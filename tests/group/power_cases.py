@@ -350,3 +350,20 @@ def power_cut_after_a_commit_with_padding_takes_no_later_commit(lab):
 def power_cut_that_tears_only_the_padding_needs_no_operator(lab):
     commit_with_padding(lab)(f'PRAGMA tanist_ack=async; BEGIN; {TWENTY} COMMIT'), shows('b/x.db', *range(20))
     await_synced_log(lab), both_have_twenty_after_a_boot(lab)
+
+
+def lose_twenty_from_the_wal(lab):
+    set_up(lab), Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL;' + TWENTY)
+    shows('b/x.db', *range(20)), boot(lab)
+
+
+@case
+def power_cut_and_a_program_that_restarts_the_wal_before_the_engine_stop_the_primary(lab):
+    lose_twenty_from_the_wal(lab), Program(lab, 'INSERT INTO ballast VALUES(randomblob(5000000));' + OTHER_TABLE, extension=False)
+    refuses_to_start(lab)
+
+
+@case
+def power_cut_and_a_program_that_truncates_the_wal_before_the_engine_stop_the_primary(lab):
+    lose_twenty_from_the_wal(lab), Program(lab, 'PRAGMA wal_checkpoint(TRUNCATE);' + OTHER_TABLE, extension=False)
+    refuses_to_start(lab)

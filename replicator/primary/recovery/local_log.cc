@@ -60,19 +60,27 @@ Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
                              const ShowsCommit& shows) {
     // The WAL was empty then.
     if (newest.wal.frame == 0) return true;
-    // Or it was restarted since. Each restart adds one to the salt.
+    // Or it was restarted since. Each restart adds one to the salt. But a restart after the boot
+    // has written back only the frames that the power cut had left.
     const uint32_t restarts = wal.salt1 - newest.wal.salt1;
-    if (restarts >= 1 && restarts <= kRestartsMax) return true;
+    const bool may_be_later = wal.has_new_commits && !wal.after && newest.kind != RecordKind::gap;
+    if (restarts >= 1 && restarts <= kRestartsMax && !may_be_later) return true;
     // Or the WAL has a random salt, and the note says that it follows this one.
     if (is_noted_to_follow(newest, wal)) return true;
     // Or the note says that it follows an empty one, or none. Each attempt at a WAL's first commit
     // may draw other salts.
     const bool is_unlogged = newest.wal.salt1 - wal.salt1 > kRestartsMax;
     if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->frame == 0) return true;
+    // A program without the extension notes no salts. If its WAL has no commit, the pages tell.
+    const bool has_salts = wal.salt1 != 0 || wal.salt2 != 0;
+    if (has_salts) {
+        return is_unlogged && wal.frame == 0 && newest.kind == RecordKind::commit ? shows(newest)
+                                                                                  : false;
+    }
     // It may also be so if the next WAL has no header yet, and after a TRUNCATE checkpoint.
     const bool can_tell = newest.kind == RecordKind::commit ||
                           (newest.kind == RecordKind::gap && !wal.header_is_torn);
-    return wal.salt1 == 0 && wal.salt2 == 0 && can_tell ? shows(newest) : false;
+    return can_tell ? shows(newest) : false;
 }
 
 Result<WalFrameHeader> read_frame_header(SqliteHandle& handle, uint32_t frame,
@@ -119,6 +127,7 @@ Result<WalChecksum> sum_of_padding(SqliteHandle& handle, const WalIndexHeader& w
 Result<WalEnd> read_wal_end(SqliteHandle& handle, Log& log, const WalIndexHeader& now) {
     WalEnd end{now.salt.salt1, now.salt.salt2, now.max_frame, now.frame_checksum.a,
                now.frame_checksum.b};
+    end.has_new_commits = now.change != 0;  // a recovery sets it to zero
     end.passes_through = [&](const RecordHeader& record) {
         return passes_through(handle, log, record);
     };
