@@ -132,7 +132,7 @@ Status WalWriter::commit_under_lock(PageSource& pages, Synchronous sync) {
 }
 
 Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, Synchronous sync) {
-    header = TANIST_TRY(restart_if_written_back(header));
+    if (!primary_at_) header = TANIST_TRY(restart_if_written_back(header));
     header.page_bytes = pages.page_bytes();
     if (header.max_frame == 0) {
         TANIST_TRY(start_wal(header));

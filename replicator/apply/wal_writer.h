@@ -75,7 +75,8 @@ class WalWriter {
     // database open.
     WalWriter(SqliteHandle& handle, SqliteHandle& checkpoints);
     // For a primary's database: page 1 is written unchanged. If the wal-index header is no longer
-    // `expected`, commit() returns busy.
+    // `expected`, commit() returns busy. The WAL is not restarted: its salts show what the file
+    // lacks.
     void as_primary(const WalIndexHeader& expected) { primary_at_ = expected; }
     // That header, or the one that commit() has written since.
     const std::optional<WalIndexHeader>& primary_at() const { return primary_at_; }

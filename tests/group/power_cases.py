@@ -367,3 +367,11 @@ def power_cut_and_a_program_that_restarts_the_wal_before_the_engine_stop_the_pri
 def power_cut_and_a_program_that_truncates_the_wal_before_the_engine_stop_the_primary(lab):
     lose_twenty_from_the_wal(lab), Program(lab, 'PRAGMA wal_checkpoint(TRUNCATE);' + OTHER_TABLE, extension=False)
     refuses_to_start(lab)
+
+
+@case
+def power_cut_in_a_replay_after_a_checkpoint_takes_no_confirmed_commit(lab):
+    lose_twenty_from_the_wal(lab), Program(lab, 'PRAGMA wal_checkpoint')
+    with on_failing_disk(lab):
+        kill_in_wal_sync(lambda: lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log'))
+    both_have_twenty_after_a_boot(lab)
