@@ -38,15 +38,6 @@ int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
     return real->pMethods->xWrite(real, bytes.data(), static_cast<int>(bytes.size()), offset);
 }
 
-// Every sync of the WAL goes through here, because only this call may learn of a lost write.
-int sync_frames(DatabaseFile& file, sqlite3_file* wal, int flags) {
-    const int rc = sync_watched(file, wal, flags);
-    if (rc == SQLITE_OK || !file.control) return rc;
-    const WalMoment now = file.gate.moment();
-    record_failed_sync(file.control, wal_generation(now.salt1, now.salt2));
-    return rc;
-}
-
 // Zeros the header of the last frame that the slot describes, also on the disk. Otherwise a power
 // cut could bring that commit back in the place of the next one.
 bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
@@ -88,6 +79,20 @@ bool is_given_up(const Control& control, uint32_t degraded, const AckRule& rule)
 
 uint64_t key_for_bypass(const DatabaseFile& file) {
     return file.in_group() ? file.id.inode : kOnlyFile;
+}
+
+// A checkpoint in synchronous=OFF syncs only if `waited` exists. The first confirmed commit builds
+// on the earlier ones. The second sync covers a checkpoint that has ended meanwhile.
+Status begin_to_wait(DatabaseFile& file, sqlite3_file* real) {
+    const auto sync_files = [&]() -> Status {
+        int rc = sync_watched(file, real, SQLITE_SYNC_NORMAL);
+        if (rc == SQLITE_OK && file.wal) rc = sync_frames(file, file.wal, SQLITE_SYNC_NORMAL);
+        if (rc == SQLITE_OK) return ok_status();
+        return Error{Errc::io, file.layout.db + " cannot be synced; check its disk"};
+    };
+    TANIST_TRY(sync_files());
+    TANIST_TRY(make_waited(file.layout, file.control));
+    return sync_files();
 }
 
 }  // namespace
@@ -135,15 +140,15 @@ const char* to_string(LastCommit last) {
 
 // -- from the gate
 
-int CommitWait::may_begin(DatabaseFile& file) {
+int CommitWait::may_begin(DatabaseFile& file, sqlite3_file* real) {
     file.obey_engine();
     // The connection may have been opened on a replica. After an error the next write tries again.
     if (file.role() == Role::primary) static_cast<void>(keep_archive_settings(file));
     if (const int rc = start_checks_.await(file); rc != SQLITE_OK) return rc;
-    return file.settings.commit.rule.waits() ? may_wait(file) : SQLITE_OK;
+    return file.settings.commit.rule.waits() ? may_wait(file, real) : SQLITE_OK;
 }
 
-int CommitWait::may_wait(DatabaseFile& file) {
+int CommitWait::may_wait(DatabaseFile& file, sqlite3_file* real) {
     if (file.control) report_policy(file.control, file.settings.commit, boot_now());
     Status possible = check_commit_mode(file.layout, file.settings.commit);
     const bool is_ordered = file.control && is_waived(file.control, file.settings.commit.rule);
@@ -160,9 +165,8 @@ int CommitWait::may_wait(DatabaseFile& file) {
                            " was opened without the VFS tanist, so no commit can "
                            "be held back");
     }
-    if (possible.ok() && !marked_ && !file.in_group() && !path_exists(file.layout.waited())) {
-        possible = make_waited(file.layout, file.control);
-    }
+    if (possible.ok() && !marked_ && !file.in_group() && !path_exists(file.layout.waited()))
+        possible = begin_to_wait(file, real);
     if (!possible.ok()) {
         file.last_error = possible.error().message;
         log_line(file, file.last_error);

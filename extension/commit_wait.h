@@ -64,7 +64,7 @@ class CommitWait {
     Instant failed_at() const { return failed_at_; }
     // Call before a writer takes WRITE. SQLITE_OK; kRuleImpossible; or SQLITE_BUSY while the engine
     // has not yet compared the database with its log in this boot.
-    int may_begin(DatabaseFile& file);
+    int may_begin(DatabaseFile& file, sqlite3_file* real);
     // WRITE is held.
     void began(DatabaseFile& file);
     // WRITE is still held. `committed`: the wal-index shows the transaction.
@@ -135,7 +135,7 @@ class CommitWait {
     static void after_sleep(DatabaseFile& file);
     static std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended,
                                 bool timed_out = true);
-    int may_wait(DatabaseFile& file);
+    int may_wait(DatabaseFile& file, sqlite3_file* real);
     bool waits_while_visible() const;
     void end_commit(DatabaseFile& file);
     void end_without_commit(DatabaseFile& file);

@@ -216,7 +216,7 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
     if (was_emptied(file, real) || has_lost_wal(file)) return SQLITE_READONLY_DBMOVED;
     if (file.daemon_of_open.is_open()) file.ensure_engine();
     if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
-    if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;
+    if (const int rc = file.commits.may_begin(file, real); rc != SQLITE_OK) return rc;
     return brake(file);
 }
 

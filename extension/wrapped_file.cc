@@ -6,6 +6,7 @@
 
 #include "extension/database_file.h"
 #include "extension/host/connection.h"
+#include "replicator/shm/failed_wal_sync.h"
 
 namespace tanist {
 namespace {
@@ -101,6 +102,14 @@ int sync_watched(DatabaseFile& db, sqlite3_file* real, int flags) noexcept {
     std::atomic<uint64_t>* entry = db.control ? db.control.begin_program_sync() : nullptr;
     const int rc = real->pMethods->xSync(real, flags);
     if (entry != nullptr) entry->store(0, std::memory_order_release);
+    return rc;
+}
+
+int sync_frames(DatabaseFile& file, sqlite3_file* wal, int flags) {
+    const int rc = sync_watched(file, wal, flags);
+    if (rc == SQLITE_OK || !file.control) return rc;
+    const WalMoment now = file.gate.moment();
+    record_failed_sync(file.control, wal_generation(now.salt1, now.salt2));
     return rc;
 }
 

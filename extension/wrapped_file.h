@@ -59,5 +59,7 @@ constexpr auto pass = Pass<kMethod>::call;
 
 // Syncs the database or its WAL. If the call does not return, the engine reports that.
 int sync_watched(DatabaseFile& db, sqlite3_file* real, int flags) noexcept;
+// Every sync of the WAL goes through here, because only this call may learn of a lost write.
+int sync_frames(DatabaseFile& file, sqlite3_file* wal, int flags);
 
 }  // namespace tanist

@@ -375,3 +375,16 @@ def power_cut_in_a_replay_after_a_checkpoint_takes_no_confirmed_commit(lab):
     with on_failing_disk(lab):
         kill_in_wal_sync(lambda: lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log'))
     both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_keeps_a_checkpoint_in_synchronous_off_before_the_first_commit_that_waits(lab):
+    set_up(lab, ack='async'), (program := Program(lab, 'PRAGMA synchronous=OFF;' + TWENTY + 'PRAGMA wal_checkpoint(TRUNCATE)'))
+    program("PRAGMA synchronous=FULL; PRAGMA tanist_ack='durable:1'; PRAGMA tanist_commit_mode=pipelined;" + OTHER_TABLE)
+    both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_after_a_rollback_without_the_extension_needs_no_operator(lab):
+    set_up(lab), Program(lab, TWENTY + 'PRAGMA wal_checkpoint(TRUNCATE)')
+    Program(lab, 'BEGIN; INSERT INTO ballast VALUES(randomblob(3000000)); ROLLBACK', extension=False), both_have_twenty_after_a_boot(lab)
