@@ -261,6 +261,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         return false;
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
+    if (std::ranges::count(differing, 1u) == 0 && TANIST_TRY(has_lower_counter(view, pack, packed)))
+        differing.insert(differing.begin(), 1);
     if (saves && !is_equal && !may_save(bytes_max)) return false;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
     // If one of the next steps failed after save(), each retry would save again.
@@ -278,11 +280,11 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     known_.life = packed.life;
     FilePlace place = view.place();
     if (!*viewed) TANIST_TRY(view.set_mark(true, place));
-    if (is_equal) {
+    if (is_equal && differing.empty()) {
         record_state(packed, place);
         return true;
     }
-    if (known_.tag == packed.tag) {
+    if (known_.tag == packed.tag && !is_equal) {
         note(NoteLevel::warning, "a database differed from the pack and is repaired",
              {{"name", name_}});
     }

@@ -124,6 +124,14 @@ Status keep_change_counter(MutableBytes page_1, const LastChanges::Read& target)
     return ok_status();
 }
 
+Result<bool> has_lower_counter(FileView& view, Pack& pack, const PackedFile& packed) {
+    Bytes of_file(packed.page_bytes), of_pack(packed.page_bytes);
+    TANIST_TRY(view.read(1, of_file));
+    TANIST_TRY(pack.read(packed, 1, of_pack));
+    TANIST_TRY(view.check());
+    return load_be32(&of_file[kChangeCountersAt[0]]) < load_be32(&of_pack[kChangeCountersAt[0]]);
+}
+
 Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                  const PageList& pages) {
     PageList differing;

@@ -59,6 +59,8 @@ bool is_same_page(uint32_t pgno, const Bytes& one,
 // a rollback journal holds no lock, and trusts its cache whenever the counter has the value that it
 // knows.
 Status keep_change_counter(MutableBytes page_1, const LastChanges::Read& target);
+// On a primary, such a counter would pass for a restore. Requires: equal page sizes.
+Result<bool> has_lower_counter(FileView& view, Pack& pack, const PackedFile& packed);
 // Those of `pages` that the view lacks or shows otherwise. Requires: the pack has them.
 Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                  const PageList& pages);

@@ -388,3 +388,14 @@ def power_cut_keeps_a_checkpoint_in_synchronous_off_before_the_first_commit_that
 def power_cut_after_a_rollback_without_the_extension_needs_no_operator(lab):
     set_up(lab), Program(lab, TWENTY + 'PRAGMA wal_checkpoint(TRUNCATE)')
     Program(lab, 'BEGIN; INSERT INTO ballast VALUES(randomblob(3000000)); ROLLBACK', extension=False), both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_of_a_replica_leaves_no_change_counter_that_passes_for_a_restore(lab):
+    def churn():  # page 1 ends as it was, but for its counter
+        lab.waiting(DB, 'applied:1').executescript('INSERT INTO t VALUES(zeroblob(9000)); DELETE FROM t WHERE rowid > 1').close()
+    lab.own_machine('b'), create(DB, 1, megabytes=2), lab.cluster(), churn(), lab.stop('b'), sync('-f', 'b'), lab.start('b'), churn(), churn()
+    eventually(lambda: not os.path.getsize('b/.group-wal'))
+    lab.cut_power('b'), lab.start('b'), lab.streams('a'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
+    lab.program('b/x.db', 'INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(zeroblob(9000))'), shows(DB, 1, 2)
+    assert 'database replaced' not in open('b.log').read()
