@@ -7,11 +7,11 @@
 
 namespace tanist {
 
-void HookRunner::post(HookFacts facts, std::atomic<uint32_t>& unfinished) {
+void HookRunner::post(HookFacts facts, std::atomic<uint32_t>* unfinished) {
     if (facts.event != HookEvent::promote) end_primacy();
     if (command_of(settings_, facts.event).empty()) return;
-    ++unfinished;
-    posted_.put({std::move(facts), primacy_.load(), &unfinished});
+    if (unfinished != nullptr) ++*unfinished;
+    posted_.put({std::move(facts), primacy_.load(), unfinished});
     if (thread_.joinable()) return;
     if (const Status begun = try_thread([this] { thread_ = std::thread([this] { run(); }); });
         !begun)
@@ -33,7 +33,7 @@ void HookRunner::run() {
             RateLimit errors{1min};
             bool has_ended = false;
             while (!(has_ended = try_hook(one, errors)) && !posted_.closed()) pause_for(200ms);
-            if (has_ended) --*one.unfinished;
+            if (has_ended && one.unfinished != nullptr) --*one.unfinished;
         }
         if (posted.empty() && closed) return;
     }

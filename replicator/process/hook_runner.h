@@ -21,8 +21,9 @@ class HookRunner {
         : settings_(std::move(settings)), report_(std::move(report)) {}
     ~HookRunner() { stop(); }
     // Call from one thread only. Every event but a promotion implies end_primacy().
-    // `unfinished` counts the hook until it has ended or is skipped, and must outlive stop().
-    void post(HookFacts facts, std::atomic<uint32_t>& unfinished);
+    // `unfinished` counts the hook until it has ended or is skipped, and must outlive stop(). It
+    // may be null.
+    void post(HookFacts facts, std::atomic<uint32_t>* unfinished);
     // Skips each on_promote that still waits. It would take an address from the next primary.
     void end_primacy() { ++primacy_; }
     // Runs all queued hooks first, each within its time limit.

@@ -51,11 +51,11 @@ def the_next_service_runs_a_hook_that_waited_at_a_kill(lab):
 
 
 @case
-def the_next_service_ends_a_missed_hook_that_a_kill_has_interrupted(lab):
-    queue_on_promote(lab, 'ab'), lab.kill('a')
-    lab.start('a', '--on-promote', WAIT.format(lab.folder), '--hook-timeout', '10min'), eventually(told), lab.kill('a'), os.remove('slow')
-    lab.start('a', '--on-promote', TELL.format(lab.folder)), lab.stop('a')
-    assert told() == ['promote', 'promote']
+def a_hook_that_kills_its_daemon_is_repeated_only_once(lab):
+    create('a/x.db'), lab.must('init', 'a'), (hook := ('--on-fence', TELL.format(lab.folder) + '; kill -9 $PPID'))
+    lab.start('a', *hook), lab.tanist('fence', 'a'), lab.nodes['a'].wait()
+    lab.spawn([lab.build + '/tanistd', '--db', 'a', *hook], 'a.log').wait(PATIENCE), lab.start('a', *hook), lab.stop('a')
+    assert told() == ['fence', 'fence']
 
 
 @case

@@ -7,6 +7,11 @@
 #include "replicator/os/notes.h"
 
 namespace tanist {
+namespace {
+
+constexpr const char* kMissed = "missed";  // HookFacts::reason
+
+}  // namespace
 
 // -- the node file
 
@@ -189,6 +194,8 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                            uint64_t lost_commits) {
     is_announced_ = event == HookEvent::promote;
     if (site_.options.stands_in) owe_hooks();  // only a service has hooks
+    // A hook may itself have killed the daemon, so it is repeated only once.
+    const bool is_repeat = reason == kMissed;
     hooks_.post({.event = event,
                  .database = site_.layout.named(),
                  .epoch = file_.epoch,
@@ -197,7 +204,7 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                  .primary = primary,
                  .reason = reason,
                  .lost_commits = lost_commits},
-                site_.control->unfinished_hooks);
+                is_repeat ? nullptr : &site_.control->unfinished_hooks);
 }
 
 // A full disk must not stop a change of role.
@@ -208,10 +215,10 @@ void RunningRole::owe_hooks() {
 // A voter runs on_promote after its election.
 void RunningRole::run_missed_hooks() {
     if (site_.options.stands_in || !path_exists(site_.layout.missed_hook())) return;
-    if (file_.role != Role::primary) run_hook(HookEvent::fence, "", "missed", 0);
-    if (file_.role == Role::replica) run_hook(HookEvent::demote, "", "missed", 0);
+    if (file_.role != Role::primary) run_hook(HookEvent::fence, "", kMissed, 0);
+    if (file_.role == Role::replica) run_hook(HookEvent::demote, "", kMissed, 0);
     if (file_.role == Role::primary && !site_.host.epoch_guard().votes())
-        run_hook(HookEvent::promote, site_.host.own_endpoint(), "missed", 0);
+        run_hook(HookEvent::promote, site_.host.own_endpoint(), kMissed, 0);
     static_cast<void>(remove_path(site_.layout.missed_hook()));
 }
 
