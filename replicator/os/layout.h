@@ -24,6 +24,7 @@
 //   clean-stop    primary: file times at a clean stop       log/clean_stop.h
 //   changed       primary: a program wrote past SQLite      primary/capture/
 //   misfit        primary: the file did not fit its WAL     primary/recovery/
+//   written-early primary: a program came before the replay primary/recovery/
 //   log-damaged/  replica: a log that was set aside         replica/replica_state.cc
 //   admin.sock    socket for commands to the node's daemon  node/admin_commands.h
 //   diverged/     commits that a failover discarded         peer/local/diverged_tail.h
@@ -121,6 +122,7 @@ struct Layout {
     std::string base() const { return directory + "/base"; }
     std::string clean_stop() const { return directory + "/clean-stop"; }
     std::string misfit() const { return directory + "/misfit"; }
+    std::string written_early() const { return directory + "/written-early"; }
     std::string changed() const { return directory + "/changed"; }
     std::string archived() const { return directory + "/archived"; }
     std::string archived_earlier() const { return directory + "/archived.earlier"; }

@@ -370,6 +370,19 @@ def power_cut_and_a_program_that_truncates_the_wal_before_the_engine_stop_the_pr
 
 
 @case
+def power_cut_and_a_program_that_restarts_the_wal_without_a_commit_stop_the_primary(lab):
+    lose_twenty_from_the_wal(lab)
+    Program(lab, 'PRAGMA wal_checkpoint; BEGIN; INSERT INTO ballast VALUES(randomblob(3000000)); ROLLBACK', extension=False), refuses_to_start(lab)
+
+
+@case
+def the_refusal_after_a_power_cut_outlasts_the_program_that_caused_it(lab):
+    lose_twenty_from_the_wal(lab), (program := Program(lab, 'PRAGMA wal_checkpoint(TRUNCATE);' + OTHER_TABLE, extension=False))
+    refuses_to_start(lab), program.process.kill(), program.process.wait(), refuses_to_start(lab)
+    os.remove(DB + '-tanist/waited'), start(lab, 'a'), become_equal('a', 'b')
+
+
+@case
 def power_cut_in_a_replay_after_a_checkpoint_takes_no_confirmed_commit(lab):
     lose_twenty_from_the_wal(lab), Program(lab, 'PRAGMA wal_checkpoint')
     with on_failing_disk(lab):

@@ -63,7 +63,7 @@ Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
     // Or it was restarted since. Each restart adds one to the salt. But a restart after the boot
     // has written back only the frames that the power cut had left.
     const uint32_t restarts = wal.salt1 - newest.wal.salt1;
-    const bool may_be_later = wal.has_new_commits && !wal.after && newest.kind != RecordKind::gap;
+    const bool may_be_later = wal.is_written_early && !wal.after && newest.kind != RecordKind::gap;
     if (restarts >= 1 && restarts <= kRestartsMax && !may_be_later) return true;
     // Or the WAL has a random salt, and the note says that it follows this one.
     if (is_noted_to_follow(newest, wal)) return true;
@@ -127,7 +127,6 @@ Result<WalChecksum> sum_of_padding(SqliteHandle& handle, const WalIndexHeader& w
 Result<WalEnd> read_wal_end(SqliteHandle& handle, Log& log, const WalIndexHeader& now) {
     WalEnd end{now.salt.salt1, now.salt.salt2, now.max_frame, now.frame_checksum.a,
                now.frame_checksum.b};
-    end.has_new_commits = now.change != 0;  // a recovery sets it to zero
     end.passes_through = [&](const RecordHeader& record) {
         return passes_through(handle, log, record);
     };
@@ -318,14 +317,39 @@ Result<bool> was_written_after(const std::string& db_path, const RecordHeader& g
     return TANIST_TRY(stat_path(db_path)).modified_ns > gap.commit_time_ns;
 }
 
+// A recovery sets iChange to zero, and uses no read mark of an empty WAL. A restart sets the first.
+Result<bool> is_written_since_recovery(SqliteHandle& handle, const WalIndexHeader& now) {
+    if (now.change != 0 || now.max_frame != 0) return now.change != 0;
+    const volatile void* index = TANIST_TRY(handle.region(0, false));
+    return index != nullptr && read_checkpoint_info(index).read_mark[1] == 0;
+}
+
+// The next recovery erases that evidence. So a refusal keeps it, for as long as the log ends here.
+Result<bool> was_refused(const Layout& layout, const Log& log) {
+    const Bytes noted = TANIST_TRY(read_if_there(layout.written_early(), 4096));
+    return as_text(noted) == to_string(log.end().position);
+}
+
+void note_refusal(const Layout& layout, const Log& log) {
+    const std::string end = to_string(log.end().position);
+    if (const Status kept = replace_file(layout.written_early(), view_of(end)); !kept) {
+        note(NoteLevel::error,
+             "this refusal is not recorded; kill no program that has the database open",
+             {{"reason", kept.error().message}});
+    }
+}
+
 using Replayed = std::optional<WalIndexHeader>;
 
-Result<Replayed> replay(const SqliteApi& api, const std::string& db_path, Log& log,
+Result<Replayed> replay(const SqliteApi& api, const Layout& layout, Log& log,
                         const std::optional<WalBegun>& begun) {
+    const std::string& db_path = layout.db;
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     const auto header = TANIST_TRY(handle->header());
     if (!header) return Replayed();
-    const WalEnd wal = TANIST_TRY(end_of_wal(*handle, log, *header, begun));
+    WalEnd wal = TANIST_TRY(end_of_wal(*handle, log, *header, begun));
+    const bool is_written = TANIST_TRY(is_written_since_recovery(*handle, *header));
+    wal.is_written_early = TANIST_TRY(was_refused(layout, log)) || is_written;
     const std::unique_ptr<LogReader> reader = log.reader();
     const auto shows = [&](const RecordHeader& record) {
         if (record.kind == RecordKind::gap) return was_written_after(db_path, record);
@@ -335,6 +359,7 @@ Result<Replayed> replay(const SqliteApi& api, const std::string& db_path, Log& l
     if (place.kind == OwnPlace::Kind::covered) return Replayed();
     if (place.kind == OwnPlace::Kind::unknown) {
         if (!TANIST_TRY(ends_with_replay(*handle, log, wal, header->page_bytes))) {
+            if (is_written) note_refusal(layout, log);
             return corrupt(
                 db_path + " cannot be found in its own log, which ends at " +
                 to_string(log.end().position) +
@@ -471,7 +496,7 @@ Status refuse_older_node_file(const Layout& layout, Epoch of_file, const Log& lo
 Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Log& log) {
     if (!log.last() || TANIST_TRY(was_left_at_log_end(layout, log))) return Replayed();
     const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
-    Result<Replayed> replayed = replay(api, layout.db, log, begun);
+    Result<Replayed> replayed = replay(api, layout, log, begun);
     if (replayed) return replayed;
     if (path_exists(layout.waited())) {
         Error error = std::move(replayed).error();

@@ -37,8 +37,8 @@ struct WalEnd {
     bool header_is_torn = false;
     // Where the WAL before it ended; absent if the extension noted nothing about this WAL.
     std::optional<WalMoment> after = {};
-    // A program without the extension has committed since the boot. It may have restarted the WAL.
-    bool has_new_commits = false;
+    // A program without the extension has written since the boot. It may have restarted the WAL.
+    bool is_written_early = false;
     // Whether the frame that a record of this WAL names is that record's last frame.
     std::function<Result<bool>(const RecordHeader&)> passes_through = {};
     // The checksum after `copies` repetitions of this frame. Zero: the frame ends no commit.
