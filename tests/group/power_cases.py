@@ -383,6 +383,15 @@ def the_refusal_after_a_power_cut_outlasts_the_program_that_caused_it(lab):
 
 
 @case
+def a_lost_control_file_makes_no_restart_of_the_engine_pass_for_an_early_program(lab):
+    lab.options = '--wal-bytes-max', '1MiB'
+    set_up(lab), (program := Program(lab, OTHER_TABLE + 'PRAGMA wal_checkpoint(TRUNCATE); PRAGMA tanist_ack=async; PRAGMA wal_autocheckpoint=0'))
+    program('INSERT INTO ballast VALUES(randomblob(100000));' * 14), eventually(lambda: open(DB + '-shm', 'rb').read(20)[16:] == bytes(4))
+    await_synced_log(lab), lab.kill('a'), program(TWENTY), os.remove(DB + '-tanist/control'), start(lab, 'a')
+    shows('b/x.db', *range(20))
+
+
+@case
 def power_cut_in_a_replay_after_a_checkpoint_takes_no_confirmed_commit(lab):
     lose_twenty_from_the_wal(lab), Program(lab, 'PRAGMA wal_checkpoint')
     with on_failing_disk(lab):

@@ -319,6 +319,7 @@ Result<bool> was_written_after(const std::string& db_path, const RecordHeader& g
 
 // A recovery sets iChange to zero, and uses no read mark of an empty WAL. A restart sets the first.
 Result<bool> is_written_since_recovery(SqliteHandle& handle, const WalIndexHeader& now) {
+    if (is_marked(now.change)) return false;  // by an engine, so its replay came first
     if (now.change != 0 || now.max_frame != 0) return now.change != 0;
     const volatile void* index = TANIST_TRY(handle.region(0, false));
     return index != nullptr && read_checkpoint_info(index).read_mark[1] == 0;
