@@ -7,6 +7,7 @@
 #include "extension/host/host.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/failed_wal_sync.h"
+#include "replicator/shm/poll_budget.h"
 #include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
@@ -125,6 +126,16 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const bool timed_out = boot_now() >= deadline_from(began, file.control);
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);
     return kCommittedUnconfirmed;
+}
+
+// A group may have thousands of waiting commits, so only an event that can confirm them wakes them.
+void CommitWait::await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left,
+                            bool for_durable) const {
+    const uint32_t bits = !file.in_group() ? 0 : kAckBit | (needs_log_ ? kLocalSyncBit : 0);
+    sleep_until_poll(file.control, kEnginePoll, left, [&](Nanos pause) {
+        file.control.wait_acks(seen_tick, pause, for_durable, bits);
+    });
+    after_sleep(file);
 }
 
 bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shipped) {

@@ -15,7 +15,6 @@
 #include "replicator/os/file.h"
 #include "replicator/shm/bypass.h"
 #include "replicator/shm/failed_wal_sync.h"
-#include "replicator/shm/poll_budget.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/shm/waited.h"
@@ -25,7 +24,6 @@ namespace tanist {
 namespace {
 
 // How often a waiter checks that the engine runs: no other process would restart it.
-constexpr Nanos kEnginePoll = 100ms;
 constexpr Nanos kAbortPatience = 2s;
 
 constexpr auto kDegradeTakes = 1s;
@@ -96,12 +94,6 @@ Status begin_to_wait(DatabaseFile& file, sqlite3_file* real) {
 }
 
 }  // namespace
-
-void CommitWait::await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
-    sleep_until_poll(file.control, kEnginePoll, left,
-                     [&](Nanos pause) { file.control.wait_acks(seen_tick, pause, for_durable); });
-    after_sleep(file);
-}
 
 // A group may have thousands of waiting commits, so they believe the sign of a running engine.
 void CommitWait::after_sleep(DatabaseFile& file) {

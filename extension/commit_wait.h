@@ -131,7 +131,9 @@ class CommitWait {
         bool operator==(const Confirmed&) const = default;
     };
 
-    static void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable);
+    static constexpr Nanos kEnginePoll = 100ms;
+
+    void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) const;
     static void after_sleep(DatabaseFile& file);
     static std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended,
                                 bool timed_out = true);

@@ -225,17 +225,19 @@ void Control::bump_local_sync() const {
     block_->ack_tick.fetch_add(1, std::memory_order_seq_cst);
     const ControlPrepare& slot = block_->prepare;
     const uint32_t word = slot.word.load();
+    if (block_->ack_waiters.load() == 0) return;
     if (phase_of(word) != PreparePhase::posted || slot.logged_word.load() != word ||
         acks().durable_somewhere() >= Lsn(slot.lsn.load()) || block_->confirmations.load() == 1)
-        bump_acks(true);
+        futex_wake_bits(&block_->ack_tick, kLocalSyncBit);
 }
 
-void Control::wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) const {
+void Control::wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable, uint32_t bits) const {
     // A waiter killed here leaves the counts too high, as in wait_captured().
     const uint32_t eager = for_durable ? 0 : 1;
     block_->ack_waiters.fetch_add(1, std::memory_order_seq_cst);
     block_->eager_waiters.fetch_add(eager, std::memory_order_seq_cst);
-    futex_wait(&block_->ack_tick, seen_tick, timeout);
+    bits == 0 ? futex_wait(&block_->ack_tick, seen_tick, timeout)
+              : futex_wait_bits(&block_->ack_tick, seen_tick, timeout, bits);
     block_->eager_waiters.fetch_sub(eager, std::memory_order_seq_cst);
     block_->ack_waiters.fetch_sub(1, std::memory_order_seq_cst);
 }

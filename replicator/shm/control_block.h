@@ -169,7 +169,8 @@ class Control {
     void bump_acks(bool durable) const;
     void bump_local_sync() const;  // the same, after durable_lsn has grown
     // Waits until something that confirms a commit may have changed, or until the timeout.
-    void wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) const;
+    // `bits`: kAckBit, and kLocalSyncBit if this node's log matters. 0: every event ends the wait.
+    void wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable, uint32_t bits = 0) const;
     // Requires: index < limits::kMembersMax. Does not bump.
     void set_ack(size_t index, const AckPoint& point, const LateFiles& late = {});  // engine
     // With the name of a group's database, `applied` is that of this database.

@@ -153,6 +153,8 @@ struct ControlUncaptured {
 
 // Acknowledgements wake ack_tick with this futex bit. The packer's answers use the others.
 constexpr uint32_t kAckBit = 1u << 31;
+// A sync of this node's log wakes with this one. An answer that shares it costs a needless wake-up.
+constexpr uint32_t kLocalSyncBit = 1;
 
 constexpr uint64_t kNoDatabase = ~uint64_t{0};
 
