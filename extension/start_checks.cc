@@ -108,6 +108,10 @@ void let_engine_ask_members(DatabaseFile& file) {
 
 }  // namespace
 
+bool may_lack_replay(const DatabaseFile& file) {
+    return shown_role(file) == Role::unknown && path_exists(file.layout.waited());
+}
+
 int StartChecks::await(DatabaseFile& file) {
     if (!file.control) return SQLITE_OK;
     const bool is_first = std::exchange(is_first_, false);

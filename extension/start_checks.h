@@ -6,6 +6,10 @@ namespace tanist {
 
 struct DatabaseFile;
 
+// True if commits have waited, and no engine has compared the database in this boot. Its replay
+// needs WRITE, however late it comes. Requires: the file has a control block.
+bool may_lack_replay(const DatabaseFile& file);
+
 // One for each connection.
 class StartChecks {
   public:

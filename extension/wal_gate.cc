@@ -266,10 +266,10 @@ bool WalGate::engine_must_mark(DatabaseFile& file) {
     const bool checkpointer = (exclusive_ & kCheckpointSlot) != 0 && !file.in_group();
     if (!checkpointer || region0_ == nullptr || !file.active || !file.control) return false;
     if (file.role() != Role::primary || is_marked(word(kChangeAt))) return false;
-    const int64_t now = coarse_now_ns();
-    if (waits_for_mark_ns_ == 0) waits_for_mark_ns_ = now;
-    if (now - waits_for_mark_ns_ > kMarkPatienceNs) return false;
-    return file.engine_answers() || file.ensure_engine();
+    if (waits_for_mark_ns_ == 0) waits_for_mark_ns_ = coarse_now_ns();
+    const bool is_patient = coarse_now_ns() - waits_for_mark_ns_ <= kMarkPatienceNs;
+    const bool comes = is_patient && (file.engine_answers() || file.ensure_engine());
+    return comes || may_lack_replay(file);
 }
 
 // Between two leases of the same primary, or during a hand-over, writers wait here for a moment.

@@ -421,3 +421,12 @@ def power_cut_of_a_replica_leaves_no_change_counter_that_passes_for_a_restore(la
     lab.cut_power('b'), lab.start('b'), lab.streams('a'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
     lab.program('b/x.db', 'INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(zeroblob(9000))'), shows(DB, 1, 2)
     assert 'database replaced' not in open('b.log').read()
+
+
+@case
+def a_checkpoint_that_waits_for_the_daemon_after_a_power_cut_lets_it_replay(lab):
+    set_up_voters(lab), Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL;' + TWENTY)
+    lab.kill('b', 'c'), boot(lab)
+    checkpointer = Program(lab, 'PRAGMA busy_timeout=600000; SELECT * FROM t').begin('PRAGMA wal_checkpoint(TRUNCATE)')
+    eventually(lambda: len(locks_on(DB + '-shm', checkpointer.pid)) > 1)
+    start(lab, 'a'), shows(DB, *range(20))
