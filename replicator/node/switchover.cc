@@ -1,6 +1,7 @@
 // A planned change of the primary without loss.
 //
 // This file checks that it can begin. The steps are in failover/core/leader_handover.cc.
+#include "replicator/config/state/moves.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/rules_in_force.h"
@@ -243,6 +244,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     if (!files.empty())
         warn("all nodes go on with what " + target.name +
              " has of these files, which have a problem here: " + say_names(files));
+    if (const std::string move = describe_interrupted_move(site_.layout); !move.empty())
+        warn("only this node knows that " + move);
     if (!warning.empty()) begun.result["warning"] = warning;
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)

@@ -210,7 +210,8 @@ def an_interrupted_move_does_not_take_the_mark_of_another_for_its_own(lab):
     two_groups(lab)
     with waiting_move(lab) as mover:
         mover.kill()
-    lab.must('switchover', 'a', '--to', 'b'), lab.streams('b'), run('b/x.db', 'INSERT INTO t VALUES(2)')
+    assert 'a move was interrupted' in lab.must('switchover', 'a', '--to', 'b')['warning']
+    lab.streams('b'), run('b/x.db', 'INSERT INTO t VALUES(2)')
     lab.must('move', 'b/x.db', '--to', 'c/y.db')
     lab.must('switchover', 'b', '--to', lab.endpoint('a')), lab.streams('a')
     assert 'c/x.db may lack commits' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
