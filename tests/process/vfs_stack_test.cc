@@ -76,6 +76,7 @@ int run_through(const char* vfs, const std::string& path, const std::string& sql
 }
 
 constexpr int kNotConfirmed = SQLITE_IOERR | (84 << 8);
+constexpr int kCommittedUnconfirmed = SQLITE_IOERR | (85 << 8);
 
 // As a VFS that encrypts does: it reads a frame's page number before it writes the page.
 sqlite3_vfs reading_vfs() {
@@ -97,6 +98,33 @@ sqlite3_vfs reading_vfs() {
     return vfs;
 }
 
+// Writes each frame as another SQLite does: the page first, as 3.55, or both parts in one call.
+const char* register_reordering_vfs(bool joins) {
+    static sqlite3_io_methods below, methods;
+    static std::string frame;
+    static bool is_joined;
+    static sqlite3_vfs vfs = *sqlite3_vfs_find("tanist");
+    is_joined = joins;
+    vfs.zName = "reordering";
+    vfs.xOpen = [](sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out) {
+        sqlite3_vfs* tanist = sqlite3_vfs_find("tanist");
+        const int rc = tanist->xOpen(tanist, name, file, flags, out);
+        if (rc != SQLITE_OK || (flags & SQLITE_OPEN_WAL) == 0) return rc;
+        methods = below = *std::exchange(file->pMethods, &methods);
+        methods.xWrite = [](sqlite3_file* wal, const void* in, int count, sqlite3_int64 at) {
+            if (at == 0) return below.xWrite(wal, in, count, at);
+            frame.resize(count == 24 ? 0 : 24);
+            frame.append(static_cast<const char*>(in), static_cast<size_t>(count));
+            if (count == 24) return SQLITE_OK;
+            if (!is_joined) below.xWrite(wal, in, count, at);
+            return below.xWrite(wal, frame.data(), is_joined ? 24 + count : 24, at - 24);
+        };
+        return rc;
+    };
+    REQUIRE(sqlite3_vfs_register(&vfs, 0) == SQLITE_OK);
+    return vfs.zName;
+}
+
 // A replicated database with the table t(x), open through `vfs`.
 struct Replicated {
     explicit Replicated(const char* vfs, int page_bytes = 4096) {
@@ -109,6 +137,15 @@ struct Replicated {
     }
     ~Replicated() { sqlite3_close(db); }
     int run(const char* sql) { return sqlite3_exec(db, sql, nullptr, nullptr, nullptr); }
+    // Commits a table that no replica confirms, and returns the extended code.
+    int commit_in_vain() {
+        auto control = Control::open(Layout(path).control(), false, false);
+        REQUIRE(control.ok());
+        (*control)->role = static_cast<uint32_t>(Role::primary);
+        run("PRAGMA tanist_ack_timeout='10ms'; PRAGMA tanist_ack='durable:1'; "
+            "CREATE TABLE unconfirmed(x)");
+        return sqlite3_extended_errcode(db);
+    }
     // Runs `sql` on what SQLite recovers from the file and its WAL.
     int run_on_recovered(const std::string& sql) {
         for (const std::string end : {"", "-wal"})
@@ -179,4 +216,25 @@ TEST_CASE("vfs stack: a commit that rewrites spilled frames can be recovered") {
                 SQLITE_OK);
         CHECK(app.run_on_recovered("SELECT * FROM last") == SQLITE_OK);
     }
+}
+
+TEST_CASE("vfs stack: a commit can be recovered in whichever way its frames are written") {
+    tanist::testing::load_without_daemon();
+    for (const bool joins : {false, true}) {
+        Replicated app(register_reordering_vfs(joins));
+        REQUIRE(app.run("CREATE TABLE last(x)") == SQLITE_OK);
+        CHECK(app.run_on_recovered("SELECT * FROM last") == SQLITE_OK);
+    }
+}
+
+TEST_CASE("vfs stack: a commit is held back if its pages come before their headers") {
+    tanist::testing::load_without_daemon();
+    Replicated app(register_reordering_vfs(false));
+    CHECK(app.commit_in_vain() == kNotConfirmed);
+    CHECK(app.run_on_recovered("SELECT * FROM unconfirmed") == SQLITE_ERROR);
+}
+
+TEST_CASE("vfs stack: a commit that could not be held back still waits for its rule") {
+    tanist::testing::load_without_daemon();
+    CHECK(Replicated(register_reordering_vfs(true)).commit_in_vain() == kCommittedUnconfirmed);
 }

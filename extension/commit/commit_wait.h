@@ -81,7 +81,8 @@ class CommitWait {
 
     // -- called by the -wal file; a writer holds WRITE, or a checkpointer syncs.
     //
-    // SQLite writes a frame's header and then its page. The header is held until the page comes.
+    // SQLite writes a frame's header and its page apart. Since 3.55 the page may come first, frame
+    // by frame (walWriteOneFrame). If the header comes first, it is held until the page comes.
     int write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, int64_t offset);
     // Call before a read: a VFS above this one may read the header between the two writes.
     int write_held_header(sqlite3_file* real);
@@ -130,7 +131,12 @@ class CommitWait {
         AckRule rule;
         bool operator==(const Confirmed&) const = default;
     };
+    struct Written {
+        int64_t at = 0;
+        size_t bytes = 0;
+    };
 
+    // How often a waiter checks that the engine runs: no other process would restart it.
     static constexpr Nanos kEnginePoll = 100ms;
 
     void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) const;
@@ -145,6 +151,11 @@ class CommitWait {
     bool has_confirmed_commits(const DatabaseFile& file) const;
     int sync_wal_if_due(DatabaseFile& file);
     bool may_sync_later() const;
+    int may_end(DatabaseFile& file) const;
+    bool is_page_of(const Written& write, int64_t header_at) const;
+    void complete_unknown_writes(DatabaseFile& file);
+    int write_header(sqlite3_file* real, bool is_valid) const;  // `header_`, or zeros in its place
+    static bool take_header_back(DatabaseFile& file, const ControlPrepare& slot);
     int write_frame(sqlite3_file* real, ByteView header, ByteView page) const;
     int decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_bytes);
     bool post(DatabaseFile& file, uint32_t page_bytes, Instant deadline);
@@ -197,7 +208,8 @@ class CommitWait {
     bool joins_writes_ = false;
     bool header_held_ = false;  // `header_` waits for its page
     std::array<uint8_t, 24> header_{};
-    int64_t header_at_ = 0;
+    int64_t header_at_ = 0;             // 0: this transaction has no frame yet
+    Written last_write_;                // unless that was a frame's header, or the page after one
     std::optional<WalMoment> new_wal_;  // salts of a WAL that this transaction began
     uint32_t word_ = 0;                 // slot word of the posted attempt; 0: none
     Lsn lsn_;                           // of the granted commit

@@ -1,4 +1,4 @@
-#include "extension/commit_wait.h"
+#include "extension/commit/commit_wait.h"
 
 #include <algorithm>
 #include <utility>
@@ -23,29 +23,11 @@
 namespace tanist {
 namespace {
 
-// How often a waiter checks that the engine runs: no other process would restart it.
 constexpr Nanos kAbortPatience = 2s;
 
 constexpr auto kDegradeTakes = 1s;
 
 constexpr uint64_t kEarlySyncBytes = 256u << 10;
-
-constexpr std::array<uint8_t, kWalFrameHeaderBytes> kNoHeader{};
-
-int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
-    return real->pMethods->xWrite(real, bytes.data(), static_cast<int>(bytes.size()), offset);
-}
-
-// Zeros the header of the last frame that the slot describes, also on the disk. Otherwise a power
-// cut could bring that commit back in the place of the next one.
-bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
-    if (file.wal == nullptr) return false;
-    const uint32_t frame = slot.last_frame.load(std::memory_order_relaxed);
-    const uint32_t page_bytes = slot.page_bytes.load(std::memory_order_relaxed);
-    return write_real(file.wal, kNoHeader,
-                      static_cast<int64_t>(wal_frame_offset(frame, page_bytes))) == SQLITE_OK &&
-           sync_frames(file, file.wal, SQLITE_SYNC_NORMAL) == SQLITE_OK;
-}
 
 // The engine asks the replicas for a receipt when it ships the commit.
 void want_receipt(const Control& control) {
@@ -176,6 +158,8 @@ void CommitWait::began(DatabaseFile& file) {
     sync_later_ = 0;
     sync_owed_ = 0;
     ended_ = header_held_ = false;
+    header_at_ = 0;
+    last_write_ = {};
     new_wal_.reset();
     word_ = 0;
     policy_ = file.settings.commit;
@@ -217,6 +201,7 @@ void CommitWait::resolve_leftover(DatabaseFile& file) {
 }
 
 void CommitWait::ending(DatabaseFile& file, bool committed) noexcept try {
+    if (committed && writing_) complete_unknown_writes(file);
     withholds_ = header_held_ = false;
     if (!std::exchange(writing_, false)) return;
     if (file.control) record_write_end(file.control, key_for_bypass(file));
@@ -282,65 +267,6 @@ void CommitWait::ask_for_confirmation(DatabaseFile& file, Lsn held_back) {
 
 // -- from the -wal file
 
-int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, int64_t offset) {
-    if (const int rc = sync_wal_if_due(file); rc != SQLITE_OK) return rc;
-    synced_ = false;
-    wal_sync_is_due_ = offset == 0;
-    if (header_held_ && offset == header_at_ + int64_t{kWalFrameHeaderBytes}) {
-        header_held_ = false;
-        if (!ended_ || !withholds_) return write_frame(real, header_, bytes);
-        const int rc = write_frame(real, kNoHeader, bytes);
-        return rc == SQLITE_OK ? decide(file, real, static_cast<uint32_t>(bytes.size())) : rc;
-    }
-    if (const int rc = write_held_header(real); rc != SQLITE_OK) return rc;
-    if (bytes.size() == kWalHeaderBytes && offset == 0)
-        new_wal_ = WalMoment{.salt1 = load_be32(&bytes[16]), .salt2 = load_be32(&bytes[20])};
-    if (bytes.size() != kWalFrameHeaderBytes) return write_real(real, bytes, offset);
-    // The size of the database after the transaction. Only a transaction's last frame has one.
-    const bool ends = load_be32(&bytes[4]) != 0;
-    // The gate has not run, so neither the role nor the rule was checked.
-    if (ends && !writing_) {
-        file.last_error =
-            "rolled back: SQLite did not take its usual locks, as in locking_mode=EXCLUSIVE; use "
-            "locking_mode=NORMAL";
-        return kUnreplicated;
-    }
-    // The lease may have run out since the transaction began.
-    if (ends && writing_ && !withholds_ && !file.may_commit()) {
-        file.last_error = "rolled back: this node is not, or no longer, the primary";
-        return kNotConfirmed;
-    }
-    if (ends && writing_ && file.follows_pack()) {
-        file.last_error = "rolled back: the database is behind its pack, as after a change of role";
-        return kNotConfirmed;
-    }
-    if (ends && writing_ && !ended_ && file.gate.has_lost_wal(file)) return kNotConfirmed;
-    // After the last frame, SQLite may correct headers without writing their pages again.
-    if (!writing_ || ended_) return write_real(real, bytes, offset);
-    ended_ = ends;
-    copy_bytes(bytes, header_.data());
-    header_at_ = offset;
-    header_held_ = true;
-    return SQLITE_OK;
-}
-
-// A call costs more than a copy: one write for both makes a small commit a tenth faster.
-int CommitWait::write_frame(sqlite3_file* real, ByteView header, ByteView page) const {
-    constexpr size_t kJoinedPageBytesMax = 8192;  // on the application's stack
-    if (!joins_writes_ || page.size() > kJoinedPageBytesMax) {
-        const int rc = write_real(real, header, header_at_);
-        return rc == SQLITE_OK ? write_real(real, page, header_at_ + kWalFrameHeaderBytes) : rc;
-    }
-    uint8_t frame[kWalFrameHeaderBytes + kJoinedPageBytesMax];
-    uint8_t* end = copy_bytes(page, copy_bytes(header, frame));
-    return write_real(real, {frame, end}, header_at_);
-}
-
-int CommitWait::write_held_header(sqlite3_file* real) {
-    if (!header_held_) return SQLITE_OK;
-    return write_real(real, ended_ && withholds_ ? kNoHeader : header_, header_at_);
-}
-
 int CommitWait::choose_mode(DatabaseFile& file, bool has_super_journal) {
     if (!writing_ || !urgent_ || ended_) return SQLITE_OK;
     const bool must_refuse = file.in_group() || policy_.rule.level == AckLevel::applied;
@@ -371,6 +297,7 @@ bool CommitWait::may_sync_later() const {
 }
 
 int CommitWait::sync(DatabaseFile& file, sqlite3_file* real, int flags) {
+    if (const int rc = write_held_header(real); rc != SQLITE_OK) return rc;
     if (may_sync_later()) {
         sync_later_ = flags;
         synced_ = true;
@@ -446,7 +373,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
     }
     degraded_ = end == End::unconfirmed;
     // If this write fails, SQLite rolls back, and ending() withdraws the commit.
-    return write_real(real, header_, header_at_);
+    return write_header(real, true);
 }
 
 uint64_t CommitWait::held_frames(const DatabaseFile& file) {
