@@ -430,3 +430,10 @@ def a_checkpoint_that_waits_for_the_daemon_after_a_power_cut_lets_it_replay(lab)
     checkpointer = Program(lab, 'PRAGMA busy_timeout=600000; SELECT * FROM t').begin('PRAGMA wal_checkpoint(TRUNCATE)')
     eventually(lambda: len(locks_on(DB + '-shm', checkpointer.pid)) > 1)
     start(lab, 'a'), shows(DB, *range(20))
+
+
+@case
+def a_power_cut_just_after_a_program_without_the_extension_began_a_wal_stops_nothing(lab):
+    set_up(lab), Program(lab, 'PRAGMA synchronous=NORMAL;' + TWENTY + 'PRAGMA wal_checkpoint(TRUNCATE)')
+    pathlib.Path('hang').touch(), Program(lab, 'PRAGMA synchronous=FULL; INSERT INTO t VALUES(20)', extension=False)
+    boot(lab), start(lab, 'a'), shows(DB, *range(21)), become_equal('a', 'b')

@@ -55,6 +55,11 @@ bool is_noted_to_follow(const RecordHeader& record, const WalEnd& wal) {
            wal.after->salt2 == record.wal.salt2;
 }
 
+// The WAL is neither the record's nor one from which restarts have led to it.
+bool may_follow(const RecordHeader& record, const WalEnd& wal) {
+    return record.wal.salt1 - wal.salt1 > kRestartsMax;
+}
+
 // Whether the database file alone has everything up to the log's newest record with a place.
 Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
                              const ShowsCommit& shows) {
@@ -69,14 +74,9 @@ Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
     if (is_noted_to_follow(newest, wal)) return true;
     // Or the note says that it follows an empty one, or none. Each attempt at a WAL's first commit
     // may draw other salts.
-    const bool is_unlogged = newest.wal.salt1 - wal.salt1 > kRestartsMax;
-    if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->frame == 0) return true;
-    // A program without the extension notes no salts. If its WAL has no commit, the pages tell.
-    const bool has_salts = wal.salt1 != 0 || wal.salt2 != 0;
-    if (has_salts) {
-        return is_unlogged && wal.frame == 0 && newest.kind == RecordKind::commit ? shows(newest)
-                                                                                  : false;
-    }
+    if (may_follow(newest, wal) && !wal.header_is_torn && wal.after && wal.after->frame == 0)
+        return true;
+    if (wal.salt1 != 0 || wal.salt2 != 0) return false;
     // It may also be so if the next WAL has no header yet, and after a TRUNCATE checkpoint.
     const bool can_tell = newest.kind == RecordKind::commit ||
                           (newest.kind == RecordKind::gap && !wal.header_is_torn);
@@ -157,11 +157,17 @@ Result<WalEnd> end_of_wal(SqliteHandle& handle, Log& log, const WalIndexHeader& 
 }
 
 // The commit's own pages prove nothing: it may have given them the content that they had before
-// earlier commits, as a queue does. So all commits of its WAL are compared.
-Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHeader& record) {
+// earlier commits, as a queue does. So all commits of its WAL are compared. The frames of another
+// WAL do not count.
+Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const WalEnd& wal,
+                          const RecordHeader& record) {
     PageReader reader = TANIST_TRY(PageReader::open(handle));
     if (reader.page_bytes() != record.page_bytes) return false;
-    const auto read = [&](Pgno page, MutableBytes image) { return reader.read(page.value, image); };
+    const auto read = [&](Pgno page, MutableBytes image) -> Status {
+        if (same_wal(record, wal)) return reader.read(page.value, image);
+        TANIST_TRY(handle.read_db(uint64_t{page.value - 1} * image.size(), image));
+        return ok_status();
+    };
     const auto is_of_wal = [&](const RecordHeader& earlier) {
         return same_wal(earlier, {record.wal.salt1, record.wal.salt2});
     };
@@ -354,7 +360,7 @@ Result<Replayed> replay(const SqliteApi& api, const Layout& layout, Log& log,
     const std::unique_ptr<LogReader> reader = log.reader();
     const auto shows = [&](const RecordHeader& record) {
         if (record.kind == RecordKind::gap) return was_written_after(db_path, record);
-        return shows_commit(*handle, *reader, record);
+        return shows_commit(*handle, *reader, wal, record);
     };
     const OwnPlace place = TANIST_TRY(find_own_place(log, wal, shows));
     if (place.kind == OwnPlace::Kind::covered) return Replayed();
@@ -446,7 +452,10 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
         met = met || of_wal;
         if (is_gap) break;
     }
-    return OwnPlace{newest ? Kind::unknown : Kind::covered, {}};
+    if (!newest) return OwnPlace{};
+    // A program without the extension notes no salts. Then the pages beneath its WAL tell.
+    const bool can_tell = !met && newest->kind == RecordKind::commit && may_follow(*newest, wal);
+    return OwnPlace{can_tell && TANIST_TRY(shows(*newest)) ? Kind::covered : Kind::unknown, {}};
 }
 
 Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
@@ -463,7 +472,7 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     if (!same_wal(*last, wal)) return false;
     if (last->wal.frame < wal.frame) return wal.passes_through(*last);
     const auto shows = [&](const RecordHeader& record) {
-        if (record.lsn < more.front().lsn) return shows_commit(*handle, *log.reader(), record);
+        if (record.lsn < more.front().lsn) return shows_commit(*handle, *log.reader(), wal, record);
         return shows_payload(*handle, record, payloads[record.lsn.value - more.front().lsn.value]);
     };
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;

@@ -56,6 +56,7 @@ struct OwnPlace {
     LogPoint from;
 };
 // Whether the database has each page as the commit or GAP left it. Called if the WAL cannot tell.
+// For a record of another WAL than the present one, the file alone must have those pages.
 using ShowsCommit = std::function<Result<bool>(const RecordHeader&)>;
 // Finds the place by the end of the database's WAL. Page images are whole, so replaying commits
 // that the database already has does no harm. Replaying over commits that the log does not know
