@@ -13,6 +13,7 @@
 #include <array>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
 #include "tests/support/process/database.h"
 
@@ -99,6 +100,7 @@ class Application {
     struct Trap {
         Accident accident = Accident::none;
         int socket = -1;
+        sqlite3_int64 written_at = 0;
         bool commit_header = false;
         bool commit_written = false;
         const sqlite3_io_methods* db = nullptr;
@@ -124,11 +126,12 @@ inline int Application::write_wal(sqlite3_file* file, const void* data, int byte
                                   sqlite3_int64 at) {
     Trap& my = trap();
     const int rc = my.wal->xWrite(file, data, bytes, at);
+    // Since SQLite 3.55, a frame's page may come before its header.
+    const bool follows_page = std::exchange(my.written_at, at) == at + 24;
     if (my.accident == Accident::none) return rc;
     const auto* header = static_cast<const uint8_t*>(data);
-    if (bytes == 24) {
-        my.commit_header = (header[4] | header[5] | header[6] | header[7]) != 0;
-    } else if (my.commit_header) {
+    if (bytes == 24) my.commit_header = (header[4] | header[5] | header[6] | header[7]) != 0;
+    if (my.commit_header && (bytes != 24 || follows_page)) {
         if (my.accident == Accident::die_after_commit_frame) ::raise(SIGKILL);
         if (my.accident == Accident::stop_after_commit_frame) {
             my.accident = Accident::none;
