@@ -14,6 +14,7 @@ constexpr std::chrono::minutes kBaseDatedWithin{5};
 struct RecordMark {
     ArchivePoint point;
     UtcTime time;
+    bool is_epoch = false;  // known only if the record was read
 };
 
 RecordMark end_of(const ArchivedFile& file) { return {file.last, file.time}; }
@@ -89,7 +90,7 @@ class Planner {
         std::string unread;
         for (const Timeline& timeline : timelines_) {
             if (timeline.is_branch) continue;
-            if (found.empty() && later != nullptr && timeline.logs.back()->time < wanted) break;
+            if (found.empty() && later != nullptr && ends_before(timeline, wanted)) break;
             const auto marks = passings(timeline, wanted, found.empty());
             later = &timeline;
             if (!marks && (!is_damage(marks.error()) || !follows_time(timeline, wanted)))
@@ -133,6 +134,23 @@ class Planner {
     }
 
   private:
+    // After a boot, an engine writes its EPOCH before it notices a change. So an EPOCH at the end
+    // says nothing about the time before it. If a file cannot be read, its name counts.
+    RecordMark last_change(const Timeline& timeline) const {
+        for (auto file = timeline.logs.rbegin(); file != timeline.logs.rend(); ++file) {
+            std::optional<RecordMark> last;
+            const Status read = read_marks(**file, [&](const RecordMark& mark) {
+                if (!mark.is_epoch) last = mark;
+            });
+            if (!read || last) return read ? *last : end_of(**file);
+        }
+        return end_of(*timeline.logs.back());
+    }
+
+    bool ends_before(const Timeline& timeline, UtcTime time) const {
+        return timeline.logs.back()->time < time || last_change(timeline).time < time;
+    }
+
     // True if each file of this timeline ends after that time, and so does an earlier timeline.
     bool follows_time(const Timeline& timeline, UtcTime time) const {
         if (std::ranges::any_of(timeline.logs, [&](auto* file) { return file->time <= time; }))
@@ -146,7 +164,8 @@ class Planner {
                       const std::function<void(const RecordMark&)>& visit) const {
         return read_log_file(history_, file, history_.read_part(file.part_name(0)),
                              {.record = [&](const RecordHeader& record) {
-                                 visit({point_of(record), utc_time_of(record.commit_time_ns)});
+                                 visit({point_of(record), utc_time_of(record.commit_time_ns),
+                                        record.kind == RecordKind::epoch});
                              }});
     }
 
@@ -231,7 +250,7 @@ class Planner {
                       std::to_string(after.from.lsn().value) + " are missing"
                 : "the database was replaced, or changed while no engine ran";
         return missing(
-            "has a gap after " + say(end_of(before)) + ": " + cause + ", and " +
+            "has a gap after " + say(last_change(*earlier)) + ": " + cause + ", and " +
             (base == nullptr ? "no base follows" : "the next base is at " + say(end_of(*base))));
     }
 
