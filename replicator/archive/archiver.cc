@@ -16,6 +16,7 @@ namespace {
 // The log is polled, so that a commit wakes no further thread.
 constexpr Nanos kPollBusy = 50ms;
 constexpr Nanos kPollIdle = 1s;
+constexpr Nanos kLogSyncPatience = 500ms;
 constexpr Nanos kLogRetryFirst = 250ms;
 constexpr Nanos kLogRetryLast = 10s;
 constexpr const char* kDiskNoteFails =
@@ -217,6 +218,19 @@ void Archiver::run_log() {
     }
 }
 
+// After a power cut the primary goes on from its own log. Archived records that this log has lost
+// would become a branch. But the archive matters most if that disk fails, so the wait is short.
+void Archiver::await_durable(Lsn end) {
+    if (Lsn(control_->durable_lsn.load()) >= end) return;
+    control_->local_sync_asked.fetch_add(1);
+    control_.wake_engine(true);
+    for (const Instant give_up = boot_now() + kLogSyncPatience; boot_now() < give_up;) {
+        const uint32_t tick = control_->ack_tick.load();
+        if (Lsn(control_->durable_lsn.load()) >= end) return;
+        control_.wait_acks(tick, give_up - boot_now(), true, kLocalSyncBit);
+    }
+}
+
 Status Archiver::archive_log() {
     Log& log = options_.primary->log;
     // A replica that was promoted right after a sync has no record yet.
@@ -230,6 +244,7 @@ Status Archiver::archive_log() {
     for (const Lsn end = committed(); broken || after_->lsn < end; broken = false) {
         const bool writes = after_->lsn < end;
         if (writes) {
+            await_durable(end);
             TANIST_TRY(pause(Nanos(0)));
             // Files that the archive lacks now may come back, as from a former disk. The time keeps
             // them behind.
@@ -351,6 +366,12 @@ Status Archiver::resume(LogReader& reader) {
             after_ = file->last.position;
             // The archive ends with records that this node lacks. Only a new file makes a branch.
             branches_ = file != files.rbegin();
+            if (branches_) {
+                note(NoteLevel::warning,
+                     "the archive has records that this node lacks; they become a branch",
+                     {{"after", to_string(*after_)},
+                      {"through", to_string(files.back().last.position)}});
+            }
             if (branches_ && after_->lsn == committed()) options_.primary->append_record();
             const Lock lock(mutex_);
             written_ = file->sequence;
