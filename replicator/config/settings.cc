@@ -302,7 +302,8 @@ const Row kRows[] = {
      store<parse_flag, &Settings::archive, &ArchiveSettings::restore_if_missing>},
     {"archive_command", Role::unknown, false,
      "A shell command that the primary's tanistd runs for each closed file of the log: %p is its\n"
-     "# path, %n its name, %e the epoch. \"cp %p /archive/%n\". Tried again until it ends with 0.",
+     "# path, %n its name, %e the epoch. It is tried again until it ends with 0, which must mean\n"
+     "# that the copy is durable. docs/operations.md has examples.",
      "\"\"", store<parse_archive_command, &Settings::archive, &ArchiveSettings::command>},
     {"archive_timeout", Role::unknown, false,
      "An archive_command that runs longer is ended, and tried again.", "\"5min\"",
