@@ -558,11 +558,11 @@ Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     const Result<bool> marked = refresh(view);
     if (marked && !may_save(bytes_max)) return false;
     view.close();
-    if (marked) {
-        // A user's copy of a database has the mark, too.
-        const int64_t was_ours = TANIST_TRY(known_.tag != 0 ? 1 : pack.count_changes(name_));
-        TANIST_TRY(set_aside(
-            doubted_ || was_ours == 0 ? layout_.diverged_files() : layout_.removed(), false));
+    // A user's copy of a database has the mark, too.
+    const bool was_ours = known_.tag != 0 || TANIST_TRY(pack.count_changes(name_)) != 0;
+    if (marked || (was_ours && is_no_database(marked.error()) && has_lost_header(path_))) {
+        TANIST_TRY(
+            set_aside(doubted_ || !was_ours ? layout_.diverged_files() : layout_.removed(), false));
     } else if (marked.error().code != Errc::not_found && !is_no_database(marked.error()) &&
                !(marked.error().code == Errc::io && known_.tag == 0)) {
         return marked.error();

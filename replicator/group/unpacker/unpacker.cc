@@ -184,6 +184,8 @@ Status Unpacker::hand_over() {
         control_->file_system_failed.store(1);  // or the next try would trust these files
         return Error{Errc::io, layout_.ledger() + " cannot be written; repair that disk"};
     }
+    // With an older ledger, a boot would report a loss for each file that has changed since.
+    static_cast<void>(sync_file_and_name(layout_.ledger()));
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
     const NameSet directories = TANIST_TRY(identify_directories(layout_, watch_->patterns()));
