@@ -111,7 +111,7 @@ Status Applier::recover(LogReader& log, const Intent& last) {
     synced_at_ = boot_now();
     if (syncing_) return ok_status();
     durable_ = last.durable;
-    const bool same_boot = last.boot == boot_id();
+    const bool same_boot = last.boot == intent_.boot();
     applied_ = same_boot ? last.done : last.durable;
     cover_ = TANIST_TRY(same_boot ? last.target.position.lsn
                                   : last_appliable(log, applied_.position.lsn));

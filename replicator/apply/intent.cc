@@ -79,7 +79,7 @@ Result<IntentFile> IntentFile::open(const std::string& path) {
     File file = TANIST_TRY(File::open(path, File::Mode::create));
     TANIST_TRY(sync_file_and_name(path));
     IntentFile intent(std::move(file));
-    intent.boot_ = boot_id();
+    intent.boot_ = boot_id_of(directory_of(path));
     for (int kind = 0; kind < 2; ++kind) {
         std::optional<Slot> newest = TANIST_TRY(newest_slot(intent.file_, 2 * kind, 2));
         if (!newest) continue;

@@ -70,6 +70,7 @@ class IntentFile {
     // The same, but they record `inode`.
     void set_database(const std::string& db_path, uint64_t inode);
     uint64_t inode() const { return inode_; }
+    const BootId& boot() const { return boot_; }  // the present one: see boot_id_of()
     Status write(const Intent& intent, bool durable);
     // Like write(), for a database that is no longer written. Waits some milliseconds, until the
     // file clock has passed the database's last change. The intent is then newer than that change:

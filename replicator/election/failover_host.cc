@@ -4,6 +4,7 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/members/removal.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/os/random.h"
@@ -77,8 +78,9 @@ Status FailoverHost::start(const std::optional<failover::AuthoritySeries>& serie
              {{"reason", found.reason}});
     }
     failover::NodeStart start{start_.list.config, {}, *log, random_u64()};
-    start.voter = {found.hard_state.value_or(failover::HardState{}), found.condition, boot_id(),
-                   found.token, manual() ? std::nullopt : promise_.read()};
+    start.voter = {found.hard_state.value_or(failover::HardState{}), found.condition,
+                   boot_id_of(start_.layout.directory), found.token,
+                   manual() ? std::nullopt : promise_.read()};
     if (manual()) {
         Epoch& promised = start.voter.hard_state.promised;
         promised = std::max({promised, start_.epoch, epoch_guard_.promised()});

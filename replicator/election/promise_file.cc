@@ -1,5 +1,7 @@
 #include "replicator/election/promise_file.h"
 
+#include "replicator/os/disk.h"
+
 #include <array>
 
 namespace tanist {
@@ -14,6 +16,7 @@ constexpr size_t kFileBytes = 80;  // magic, version, zero, boot, leader, epoch,
 Result<PromiseFile> PromiseFile::open(const std::string& path) {
     PromiseFile promise;
     promise.file_ = TANIST_TRY(File::open(path, File::Mode::create));
+    promise.boot_ = boot_id_of(directory_of(path));
     return promise;
 }
 
@@ -28,7 +31,7 @@ std::optional<failover::Promise> PromiseFile::read() const {
     failover::Promise promise;
     in.fields(boot, promise.leader, promise.epoch, promise.until.ns);
     in.checksum();
-    if (!in.ok() || boot != boot_id()) return std::nullopt;
+    if (!in.ok() || boot != boot_) return std::nullopt;
     return promise;
 }
 
@@ -36,7 +39,7 @@ Status PromiseFile::write(const failover::Promise& promise) {
     Bytes bytes;
     ByteWriter out(bytes);
     out.fields(kPromiseMagic, kPromiseVersion, uint16_t{0});
-    out.fields(boot_id(), promise.leader, promise.epoch, promise.until.ns);
+    out.fields(boot_, promise.leader, promise.epoch, promise.until.ns);
     out.checksum();
     Status written = file_.write_at(0, bytes);
     is_stale_ = !written;

@@ -23,6 +23,7 @@ class PromiseFile {
 
   private:
     File file_;
+    BootId boot_;
     bool is_stale_ = false;
 };
 

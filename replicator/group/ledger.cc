@@ -6,6 +6,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/sync/page_reader.h"
 
@@ -155,7 +156,7 @@ Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_no
     ByteReader in(checked_content(*bytes));
     const uint32_t magic = in.u32();
     if (magic != kLedgerMagic && magic != kLedgerMagicWithoutChange) return;
-    const bool same_boot = std::ranges::equal(in.raw(16), boot_id().bytes);
+    const bool same_boot = std::ranges::equal(in.raw(16), boot_id_of(layout_.directory).bytes);
     while (in.ok() && in.left() > 0) {
         KnownFile& known = files_[in.text(limits::kNameBytesMax)];
         for_each_field(known,
@@ -250,7 +251,7 @@ void Ledger::set_problem(const std::string& name, const Status& outcome) {
 Status Ledger::save_files() const {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.fields(kLedgerMagic, boot_id());
+    out.fields(kLedgerMagic, boot_id_of(layout_.directory));
     for (const auto& [name, known] : files_) {
         out.text(name);
         for_each_field(known, [&](auto field) { out.u64(static_cast<uint64_t>(field)); });

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "replicator/os/disk.h"
+
 namespace tanist {
 namespace {
 
@@ -31,7 +33,7 @@ Result<RecordForm> form_of(const SegmentHeader& header,
 }
 
 Result<Opened> open_segment(const std::string& directory, const std::string& name,
-                            const std::shared_ptr<const LogCipher>& cipher) {
+                            const std::shared_ptr<const LogCipher>& cipher, const BootId& boot) {
     File file = TANIST_TRY(File::open(directory + "/" + name, File::Mode::read));
     const FileStat stat = TANIST_TRY(file.stat());
     Bytes head(kRecordsAt);
@@ -40,8 +42,7 @@ Result<Opened> open_segment(const std::string& directory, const std::string& nam
     const Result<SegmentHeader> header = decode_segment_header(head);
     const Result<RecordForm> form = header ? form_of(*header, cipher) : header.error();
     if (!form) return Error(form.error()).in(file.path());
-    return Opened{
-        std::move(file), {name, *header, *form, stat.bytes}, newest_mark(head, boot_id())};
+    return Opened{std::move(file), {name, *header, *form, stat.bytes}, newest_mark(head, boot)};
 }
 
 // Tries both forms, because the segment header that names the form may never have been written.
@@ -108,11 +109,11 @@ class Finder {
     // Without a mark, missing records are never attributed to a power failure.
     Status read_marks(const std::vector<std::string>& names) {
         for (const std::string& name : names) {
-            Result<Opened> opened = open_segment(directory_, name, cipher_);
+            Result<Opened> opened = open_segment(directory_, name, cipher_, boot_);
             if (!opened && opened.error().code == Errc::io) return opened.error();
             if (!opened.ok() || !opened->mark) continue;
             found_.durable = std::max(found_.durable, opened->mark->mark.durable);
-            found_.power_lost = opened->mark->mark.boot != boot_id();
+            found_.power_lost = opened->mark->mark.boot != boot_;
         }
         return ok_status();
     }
@@ -127,7 +128,7 @@ class Finder {
     // before it writes. Such a segment never held a published record, so this is not damage.
     Status check_last_header(std::vector<std::string>& names) {
         if (names.size() < 2) return ok_status();
-        Result<Opened> last = open_segment(directory_, names.back(), cipher_);
+        Result<Opened> last = open_segment(directory_, names.back(), cipher_, boot_);
         if (last.ok()) {
             const bool stale = last->found.header.first() < *parse_segment_name(names.back());
             if (!stale) return ok_status();
@@ -174,7 +175,7 @@ class Finder {
 
     // False: a power failure ended the log in this segment, before `until`.
     Result<bool> add(const std::string& name, std::optional<Lsn> until) {
-        Result<Opened> opened = open_segment(directory_, name, cipher_);
+        Result<Opened> opened = open_segment(directory_, name, cipher_, boot_);
         Status placed = opened.ok() ? check_place(opened->found) : Status(opened.error());
         if (!placed.ok()) {
             if (placed.error().code != Errc::corrupt || !may_be_torn(name)) return placed.error();
@@ -211,6 +212,7 @@ class Finder {
 
     const std::string& directory_;
     const std::shared_ptr<const LogCipher>& cipher_;
+    const BootId boot_ = boot_id_of(directory_of(directory_));
     GroupId group_;
     const bool check_payloads_;
     const RecordVisit& visit_;

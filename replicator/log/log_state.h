@@ -13,6 +13,7 @@
 #include "replicator/log/recent_writes.h"
 #include "replicator/log/record_form.h"
 #include "replicator/log/stored_delta.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -39,7 +40,10 @@ struct LiveSegment {
 
 struct Log::State {
     State(std::string where, GroupId of, const LogOptions& how)
-        : directory(std::move(where)), options(how), group(of), boot(boot_id()) {}
+        : directory(std::move(where)),
+          options(how),
+          group(of),
+          boot(boot_id_of(directory_of(directory))) {}
 
     std::string directory;
     LogOptions options;

@@ -9,6 +9,7 @@
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/role/own_voters.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/status/differences.h"
@@ -139,7 +140,7 @@ Status Elections::begin_voting(const failover::Config& config, const NodeKey& fo
     hard_state.serial = 1;
     hard_state.node = self_;
     hard_state.promised = std::max(role_.file().epoch, site_.host.epoch_guard().promised());
-    hard_state.boot = boot_id();
+    hard_state.boot = boot_id_of(site_.layout.directory);
     hard_state.config = config;
     TANIST_TRY(store.write(hard_state, std::nullopt));
     auto promise = TANIST_TRY(PromiseFile::open(site_.layout.promise()));

@@ -5,6 +5,7 @@
 
 #include "replicator/config/trust.h"
 #include "replicator/members/member_list.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/peer/status_poll.h"
@@ -114,7 +115,7 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
 
 Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, Lsn end, bool elected,
                              bool log_failed) {
-    std::string boot = to_string(boot_id());
+    std::string boot = to_string(boot_id_of(layout.directory));
     // With elections, only a token begins an epoch. Until then commits belong to the last one.
     if (elected && node.epoch.value != 0) return node;
     if (node.epoch.value == 0 || node.boot != boot || log_failed) {

@@ -10,6 +10,7 @@
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/death_notice.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/this_process/program.h"
@@ -112,7 +113,7 @@ Status Engine::State::enter(const SqliteApi& api) {
     const bool log_failed = has_log_failed();
     // A power cut loses unsynced records. Those that are not taken back are judged in the replica's
     // session. The databases of a group do not follow their pack, so a group takes none.
-    const bool booted = !node.moved && node.boot != to_string(boot_id());
+    const bool booted = !node.moved && node.boot != to_string(boot_id_of(layout.directory));
     const Furthest& furthest = options.furthest;
     const bool is_own = furthest.end.epoch == node.epoch;
     const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;

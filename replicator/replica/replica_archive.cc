@@ -2,6 +2,7 @@
 
 #include "replicator/apply/intent.h"
 #include "replicator/config/commit_settings.h"
+#include "replicator/os/disk.h"
 #include "replicator/replica/replica_state.h"
 
 namespace tanist {
@@ -49,7 +50,8 @@ class ReplicaDatabase final : public LiveDatabase {
     Result<Intent> read_intent() const {
         if (!follows()) return not_now();
         const auto intent = TANIST_TRY(tanist::read_intent(shared_.layout.intent()));
-        if (!intent || intent->syncing || intent->boot != boot_id()) return not_now();
+        if (!intent || intent->syncing || intent->boot != boot_id_of(shared_.layout.directory))
+            return not_now();
         return *intent;
     }
 

@@ -123,6 +123,23 @@ void make_block(Control& control, const Id128<struct BootTag>& boot) {
     block.magic.store(kControlMagic, std::memory_order_release);
 }
 
+// The block of an earlier mount is that of another boot. If it is in use, its users could not tell
+// the mounts apart, and have gone on with it.
+Status follow_mount(Control& control, const File& file, bool make) {
+    const std::string directory = directory_of(file.path());
+    const auto is_outdated = [&](Mount mount) {
+        return mount == Mount::repeated && !has_other_users(file) && control.nobody_present();
+    };
+    const Mount mount = find_mount(directory);
+    if (!make && is_outdated(mount))
+        return Error{Errc::not_found, file.path() + " is of an earlier mount"};
+    if (!make || mount == Mount::recorded) return ok_status();
+    const MakerLock lock = TANIST_TRY(MakerLock::take(file));
+    if (is_outdated(find_mount(directory))) make_block(control, boot_id());
+    record_mount(directory);
+    return ok_status();
+}
+
 }  // namespace
 
 Result<Control> Control::open(const std::string& path, bool make, bool presence) {
@@ -158,6 +175,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
         }
         if (now != Fitness::fits) make_block(control, boot);
     }
+    TANIST_TRY(follow_mount(control, control.file_, make));
     if (presence) {
         control.came_first_ = control.nobody_present();
         auto taken = control.file_.try_lock(false);

@@ -28,6 +28,8 @@ CLONE_NEWNS, MS_BIND, MS_REC, MS_SLAVE, MS_SHARED = 0x20000, 0x1000, 0x4000, 0x8
 CLONE_NEWNET, MNT_DETACH = 0x40000000, 2
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, (2).to_bytes(4, sys.byteorder)
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
+FILE_SYSTEMS = {'ext4': ('/sbin/mkfs.ext4 -b 4096', 'loop,commit=600,noauto_da_alloc'),
+                'xfs': ('/sbin/mkfs.xfs', 'loop'), 'btrfs': ('/sbin/mkfs.btrfs', 'loop,commit=300')}
 LIBC = ctypes.CDLL(None)
 CASES = []
 case = CASES.append
@@ -216,10 +218,13 @@ class Groups(Lab):
         self.mount(node, '-t', 'tmpfs', '-o', 'size=96m,mode=700', 'tmpfs')
 
     def own_machine(self, node):
-        """The node gets an ext4 and a boot id of its own. Only syncs commit its journal."""
+        """The node gets a file system and a boot id of its own. Only syncs commit its journal."""
+        make, options = FILE_SYSTEMS[os.environ.get('TANIST_TEST_FILE_SYSTEM', 'ext4')]
         if node not in self.disks:
-            subprocess.run(['/sbin/mkfs.ext4', '-q', '-b', '4096', node + '.disk', '1G'], stdout=subprocess.DEVNULL)
-        self.mount(node, '-o', 'loop,commit=600,noauto_da_alloc', node + '.disk')
+            with open(node + '.disk', 'w') as disk:
+                disk.truncate(1 << 30)
+            subprocess.run([*make.split(), '-q', node + '.disk'], stdout=subprocess.DEVNULL)
+        self.mount(node, '-o', options, node + '.disk')
         pathlib.Path(node + '.boot').write_text(str(uuid.uuid4()))
 
     def own_networks(self, nodes):
@@ -275,6 +280,13 @@ class Groups(Lab):
             os.close(root)
             subprocess.run(['umount', node], check=True)
             self.own_machine(node)
+
+    def remount(self, *nodes):
+        """As cut_power(), but without a boot: the disk was detached, or its file system has crashed."""
+        boots = {path: path.read_text() for node in nodes for path in [pathlib.Path(node + '.boot')]}
+        self.cut_power(*nodes)
+        for path, boot in boots.items():
+            path.write_text(boot)
 
     def spawn_on(self, node, words, log, stdout=subprocess.PIPE):
         process = self.spawn(words, log, stdout=stdout, preexec_fn=lambda: enter_machine(node))

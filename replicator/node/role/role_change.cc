@@ -5,6 +5,7 @@
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/led.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -508,7 +509,7 @@ Status RoleChange::open_as_primary(const Opening& opening) {
     next.role = Role::primary;
     next.epoch = opening.epoch;
     next.mark_pending = true;
-    next.boot = to_string(boot_id());
+    next.boot = to_string(boot_id_of(site_.layout.directory));
     TANIST_TRY(role_.write(next));
     TANIST_TRY(hold.set_writable(true));
     TANIST_TRY(role_.start_engine(true, true));
@@ -541,7 +542,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     next.epoch = next_epoch;
     next.superseded_by = {};
     next.behind = false;
-    next.boot = to_string(boot_id());
+    next.boot = to_string(boot_id_of(site_.layout.directory));
     TANIST_TRY(role_.write(next));
     // If not everything was captured, the engine finds its position by itself, as after a crash.
     if (!is_captured) hold.reset();

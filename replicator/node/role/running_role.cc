@@ -4,6 +4,7 @@
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -70,7 +71,8 @@ void RunningRole::replace_older_file() {
 }
 
 bool RunningRole::was_cut_short() const {
-    return file_.role == Role::primary && file_.mark_pending && file_.boot == to_string(boot_id());
+    return file_.role == Role::primary && file_.mark_pending &&
+           file_.boot == to_string(boot_id_of(site_.layout.directory));
 }
 
 // -- begin and end

@@ -50,7 +50,7 @@ struct Moment {
 Result<std::optional<Position>> noted_position(const IntentFile& intent) {
     const std::optional<Intent> last = TANIST_TRY(intent.read());
     const bool is_known =
-        last && !last->syncing && last->done == last->target && last->boot == boot_id();
+        last && !last->syncing && last->done == last->target && last->boot == intent.boot();
     return is_known ? std::optional(last->done.position) : std::nullopt;
 }
 

@@ -1,0 +1,116 @@
+// Tells one mount of a file system from the next: see boot_id_of().
+#include <linux/btrfs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include <array>
+
+#include "replicator/base/hash.h"
+#include "replicator/os/disk.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint32_t kMountsMagic = 0x544D'4E54;  // "TNMT"
+constexpr uint64_t kMountsBytesMax = 512;
+
+// The content of `mounted`. A mount of zero is unknown.
+struct Mounts {
+    BootId boot;
+    uint64_t inode = 0;  // of the node's directory: a copy on another disk has lost no cache
+    uint64_t first = 0;  // of this boot
+    uint64_t last = 0;
+    bool operator==(const Mounts&) const = default;
+};
+
+void transfer(auto& io, Is<Mounts> auto& mounts) {
+    io.fields(mounts.boot, mounts.inode, mounts.first, mounts.last);
+    io.checksum();
+}
+
+std::string mounts_path(const std::string& directory) { return directory + "/mounted"; }
+
+std::string btrfs_name(const std::string& directory) {
+    const Result<File> opened = File::open_unchecked(directory, File::Mode::read);
+    btrfs_ioctl_fs_info_args info{};
+    if (!opened || ::ioctl(opened->fd(), BTRFS_IOC_FS_INFO, &info) != 0) return "";
+    std::string uuid = hex(info.fsid, sizeof info.fsid);
+    for (const size_t at : {8u, 13u, 18u, 23u}) uuid.insert(at, "-");
+    return uuid;
+}
+
+std::string device_name(uint64_t device) {
+    const std::string link =
+        "/sys/dev/block/" + std::to_string(major(device)) + ":" + std::to_string(minor(device));
+    std::array<char, 512> target;
+    const ssize_t bytes = ::readlink(link.c_str(), target.data(), target.size());
+    return bytes <= 0 ? "" : base_name({target.data(), static_cast<size_t>(bytes)});
+}
+
+// Each mount makes a new directory below /sys/fs, and sysfs does not reuse its inodes. All
+// containers and bind mounts see the same one, whereas their mount ids differ.
+uint64_t present_mount(const std::string& directory, uint64_t device) {
+    struct statfs facts {};
+    if (::statfs(directory.c_str(), &facts) != 0) return 0;
+    const auto type = static_cast<uint32_t>(facts.f_type);
+    const std::string kind = type == EXT4_SUPER_MAGIC    ? "ext4"
+                             : type == XFS_SUPER_MAGIC   ? "xfs"
+                             : type == F2FS_SUPER_MAGIC  ? "f2fs"
+                             : type == BTRFS_SUPER_MAGIC ? "btrfs"
+                                                         : "";
+    if (kind.empty()) return 0;
+    const std::string name = kind == "btrfs" ? btrfs_name(directory) : device_name(device);
+    struct stat found {};
+    const bool is_there =
+        !name.empty() && ::stat(("/sys/fs/" + kind + "/" + name).c_str(), &found) == 0;
+    return is_there ? found.st_ino : 0;
+}
+
+// What `mounted` has of this boot and directory, and what it should have now. A process that cannot
+// tell the mount believes the file.
+std::pair<Mounts, Mounts> read_mounts(const std::string& directory) {
+    const Result<FileStat> found = stat_path(directory);
+    const Result<Bytes> bytes = read_if_there(mounts_path(directory), kMountsBytesMax);
+    if (!found || !bytes) return {};
+    Mounts recorded;
+    ByteReader in(*bytes);
+    if (in.u32() == kMountsMagic) transfer(in, recorded);
+    if (!in.ok() || recorded.boot != boot_id() || recorded.inode != found->inode) recorded = {};
+    const uint64_t now = present_mount(directory, found->device);
+    if (now == 0) return {recorded, recorded};
+    return {recorded, {boot_id(), found->inode, recorded.first != 0 ? recorded.first : now, now}};
+}
+
+}  // namespace
+
+BootId boot_id_of(const std::string& directory) {
+    const Mounts mounts = read_mounts(directory).second;
+    BootId id = boot_id();
+    const uint64_t change = mounts.first ^ mounts.last;
+    for (size_t i = 0; i < sizeof change; ++i) id.bytes[i] ^= static_cast<uint8_t>(change >> 8 * i);
+    return id;
+}
+
+Mount find_mount(const std::string& directory) {
+    const auto [recorded, present] = read_mounts(directory);
+    if (recorded == present) return Mount::recorded;
+    return recorded.last == 0 ? Mount::unrecorded : Mount::repeated;
+}
+
+// In place and within one sector, so a full disk does not prevent a later record.
+void record_mount(const std::string& directory) {
+    const auto [recorded, present] = read_mounts(directory);
+    if (recorded == present) return;
+    Bytes bytes;
+    ByteWriter out(bytes);
+    out.u32(kMountsMagic);
+    transfer(out, present);
+    Result<File> file = File::open(mounts_path(directory), File::Mode::create);
+    if (file && file->write_at_durably(0, bytes)) static_cast<void>(sync_directory(directory));
+}
+
+}  // namespace tanist
