@@ -42,6 +42,13 @@ Result<uint64_t> hash_in_file(SqliteHandle& database, uint32_t pgno, MutableByte
     return hash64(image);
 }
 
+Result<uint64_t> hash_in_log(LogReader& log, const RecordHeader& record, uint32_t index, Pgno pgno,
+                             MutableBytes image) {
+    TANIST_TRY(log.read_image(record, index, image));
+    if (pgno.value == 1) set_primary_page_1(image);  // a fence logs its mark
+    return hash64(image);
+}
+
 // Picks the first pages of a list, and ever fewer of the later ones.
 class Thinning {
   public:
@@ -70,9 +77,8 @@ class RecentPages::Loader {
         image_.resize(record.page_bytes);
         for (uint32_t i = record.page_count; i-- > 0;) {
             if (!is_last_write(pages[i].value) || !is_certain || is_full()) continue;
-            TANIST_TRY(log_.read_image(record, i, image_));
-            if (pages[i].value == 1) set_primary_page_1(image_);  // a fence logs its mark
-            into_.add_oldest({pages[i].value, hash64(image_)});
+            const uint64_t hash = TANIST_TRY(hash_in_log(log_, record, i, pages[i], image_));
+            into_.add_oldest({pages[i].value, hash});
         }
         return ok_status();
     }
@@ -119,6 +125,31 @@ Result<RecentPages> RecentPages::load(const std::string& path, LogReader& log, c
         chain = record->previous;
     }
     return recent;
+}
+
+Result<bool> RecentPages::is_between(const std::string& path, LogReader& log, const LogPoint& at,
+                                     Lsn through, SqliteHandle& database, uint32_t page_bytes) {
+    const RecentPages first = TANIST_TRY(load(path, log, at, at.position.lsn));
+    Bytes image(page_bytes);
+    std::unordered_map<uint32_t, uint64_t> others;
+    for (const Entry& entry : first.entries_) {
+        const uint64_t hash = TANIST_TRY(hash_in_file(database, entry.page.pgno, image));
+        if (hash != entry.page.hash) others[entry.page.pgno] = hash;
+    }
+    for (Lsn lsn = at.position.lsn.next(); lsn <= through && !others.empty(); lsn = lsn.next()) {
+        const std::optional<RecordHeader> record = TANIST_TRY(log.header_if_there(lsn));
+        if (!record || record->kind == RecordKind::gap) break;
+        if (record->kind != RecordKind::commit || record->page_bytes != page_bytes) continue;
+        std::erase_if(others, [&](const auto& page) { return page.first > record->db_pages; });
+        const std::vector<Pgno> pages = TANIST_TRY(log.page_list(*record));
+        for (uint32_t i = 0; i < pages.size(); ++i) {
+            const auto other = others.find(pages[i].value);
+            if (other == others.end()) continue;
+            if (TANIST_TRY(hash_in_log(log, *record, i, pages[i], image)) == other->second)
+                others.erase(other);
+        }
+    }
+    return others.empty() && !first.entries_.empty();
 }
 
 void RecentPages::save(const LogPoint& at) const {

@@ -41,6 +41,10 @@ class RecentPages {
     // missing, torn or of another history is left out.
     static Result<RecentPages> load(const std::string& path, LogReader& log, const LogPoint& at,
                                     Lsn through);
+    // Whether the file has each recent page as of `at`, or as a record up to `through` has left it.
+    // It also compares the pages that load() leaves out. False without any page. Requires: no WAL.
+    static Result<bool> is_between(const std::string& path, LogReader& log, const LogPoint& at,
+                                   Lsn through, SqliteHandle& database, uint32_t page_bytes);
     // Not durable. A failure is ignored: load() can go on from an older file, or without one.
     void save(const LogPoint& at) const;
     // For the pages of a sync, which no log has.

@@ -141,15 +141,19 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
         return begin_anew("is newer than " + shared_.layout.directory);
     }
     const bool was_written = outside_.found_at_start(**database, last.done.position.lsn);
-    const bool same_boot = last.boot == boot_id();
-    const Lsn through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn;
-    *recent = TANIST_TRY(RecentPages::load(shared_.layout.recent_pages(), *reader_,
-                                           same_boot ? last.done : last.durable, through));
+    const bool same_boot = last.boot == intent_.boot();
+    const LogPoint& at = same_boot ? last.done : last.durable;
+    const Lsn through = (same_boot || last.bounded ? last.target : shared_.log->end()).position.lsn;
+    const std::string saved = shared_.layout.recent_pages();
+    *recent = TANIST_TRY(RecentPages::load(saved, *reader_, at, through));
     // A power cut may have taken the intent's newest time.
     const int64_t written_ns = intent_written_ns();
     const DatabaseNote note{
         .inode = last.inode,
-        .written_ns = same_boot ? written_ns : written_ns + kTimeIsDurableAfter.count()};
+        .written_ns = same_boot ? written_ns : written_ns + kTimeIsDurableAfter.count(),
+        .is_in_range = [&](uint32_t page_bytes) {
+            return RecentPages::is_between(saved, *reader_, at, through, **database, page_bytes);
+        }};
     std::string happened = TANIST_TRY(why_not_ours(**database, *recent, note));
     if (happened.empty() && was_written) happened = kNotOurs;
     return happened.empty() ? ok_status() : begin_anew(happened);
@@ -345,7 +349,8 @@ Status ApplyLoop::open_applier(std::optional<RecentPages> recent) {
     outside_.follow(file_);
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.
-        Result<bool> there = may_be_at(applier_->handle(), *reader_, *last);
+        Result<bool> there =
+            may_be_at(applier_->handle(), *reader_, *last, applier_->applied().position.lsn);
         if (there.ok() && !*there) TANIST_TRY(applier_->replay_without_last(*reader_));
     }
     applied_to(applier_->applied());

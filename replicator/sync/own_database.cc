@@ -26,7 +26,9 @@ Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
     const RecentPages::Verdict pages =
         TANIST_TRY(recent.compare(database, reader->page_bytes(), note.compared));
     const bool touched = note.written_ns != 0 && file->changed_ns >= note.written_ns;
-    const bool may_differ = pages == unknown && !reader->has_wal() && touched;
+    bool may_differ = pages == unknown && !reader->has_wal() && touched;
+    if (may_differ && note.is_in_range)
+        may_differ = !TANIST_TRY(note.is_in_range(reader->page_bytes()));
     return std::string(pages == differs || may_differ ? kNotOurs : "");
 }
 

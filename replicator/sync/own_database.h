@@ -7,6 +7,7 @@
 // WAL nor such a page. The file must then be untouched.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "replicator/apply/recent_pages.h"
@@ -20,6 +21,8 @@ struct DatabaseNote {
     uint64_t inode = 0;      // 0: unknown
     int64_t written_ns = 0;  // time of the note, by the file clock; 0: unknown
     RecentPages::Extent compared = RecentPages::Extent::all;
+    // Called with the page size if no recent page is certain: see RecentPages::is_between().
+    std::function<Result<bool>(uint32_t)> is_in_range = {};
 };
 
 // Returns what happened to the database, such as "was removed". "" if it is the database of the

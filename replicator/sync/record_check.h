@@ -8,8 +8,8 @@
 namespace tanist {
 
 // False: the database is certainly not at `record`, which is a commit in `log`. True: it fits the
-// record's size and has all of its pages, so it may be at `record`. Requires: nothing writes to the
-// database.
-Result<bool> may_be_at(SqliteHandle& handle, LogReader& log, const RecordHeader& record);
+// record's size and has the last image of each page that was written after `since`, so it may be at
+// `record`. Requires: nothing writes to the database.
+Result<bool> may_be_at(SqliteHandle& handle, LogReader& log, const RecordHeader& record, Lsn since);
 
 }  // namespace tanist

@@ -1,4 +1,5 @@
 """A primary loses power at a chosen moment. Most cases have a single database. They need root."""
+import datetime
 import shutil
 
 from groups import *
@@ -41,6 +42,10 @@ def set_up_voters(lab):
 
 def sync(*words):
     subprocess.run(['sync', *words], check=True)
+
+
+def now():
+    return datetime.datetime.now(datetime.timezone.utc).isoformat()
 
 
 def await_rest():
@@ -437,3 +442,43 @@ def a_power_cut_just_after_a_program_without_the_extension_began_a_wal_stops_not
     set_up(lab), Program(lab, 'PRAGMA synchronous=NORMAL;' + TWENTY + 'PRAGMA wal_checkpoint(TRUNCATE)')
     pathlib.Path('hang').touch(), Program(lab, 'PRAGMA synchronous=FULL; INSERT INTO t VALUES(20)', extension=False)
     boot(lab), start(lab, 'a'), shows(DB, *range(21)), become_equal('a', 'b')
+
+
+@case
+def a_group_saves_the_commits_that_a_power_cut_takes_after_a_checkpoint(lab):
+    lab.own_machine('a'), create(DB, 1), lab.cluster()
+    program = Program(lab, 'PRAGMA synchronous=NORMAL;' + 'UPDATE t SET v = -v;' * 20 + 'PRAGMA wal_checkpoint; INSERT INTO t VALUES(2)')
+    shows('b/x.db', 1, 2), sync('-f', 'a'), eventually(lambda: time.time() > os.stat(DB).st_mtime + 0.05)
+    program('PRAGMA wal_checkpoint; INSERT INTO t VALUES(3)'), eventually(lambda: time.time() > os.stat(DB).st_mtime + 0.1)
+    program('INSERT INTO t VALUES(4)'), shows('b/x.db', 1, 2, 3, 4)
+    eventually(lambda: (log := lab.must('status', 'a')['log'])['durable'] == log['end']), lab.cut_power('a'), lab.start('a')
+    eventually(lambda: lab.saved('a') == [[1, 2, 3, 4]])
+
+
+def start_with_archive(lab, every):
+    lab.serve('a', '--db', DB, '--archive', lab.folder + '/archive', '--archive-every', every)
+
+
+@case
+def power_cut_takes_no_archived_commit_from_the_primary(lab):
+    make_database(lab), lab.must('init', DB), start_with_archive(lab, '50ms'), lab.wait_archived(DB), sync('-f', 'a')
+    program = Program(lab, 'PRAGMA synchronous=NORMAL')
+    for value in range(100):
+        program(f'INSERT INTO t VALUES({value})')
+    lab.wait_archived(DB), boot(lab), start_with_archive(lab, '50ms'), shows(DB, *range(100))
+
+
+@case
+def a_restore_into_a_gap_is_refused_also_if_a_boot_came_first(lab):
+    make_database(lab), lab.must('init', DB), start_with_archive(lab, '50ms'), run(DB, OTHER_TABLE), lab.wait_archived(DB), lab.stop('a')
+    sync('-f', 'a'), boot(lab), run(DB, TWENTY), (then := now()), run(DB, 'DELETE FROM t')
+    start_with_archive(lab, '50ms'), eventually(lambda: str(lab.must('restore', '--list', 'archive')).count("'ok'") == 2)
+    assert 'has a gap' in str(done := lab.tanist('restore', 'archive', 'out.db', '--to-time', then)), done
+
+
+@case
+def a_power_cut_after_a_switchover_reports_no_lost_commits(lab):
+    lab.own_machine('b'), create(DB, 1), lab.cluster(), lab.stop('b'), sync('-f', 'b'), lab.start('b')
+    insert(db := lab.waiting(DB, 'applied:1'), 2), db.close(), lab.streams('a'), lab.must('switchover', 'a'), lab.streams('b')
+    lab.cut_power('b'), lab.start('b'), lab.streams('b')
+    assert lab.saved('b') == []

@@ -305,7 +305,14 @@ Status drop_diverged_tail(const Layout& layout, std::unique_ptr<Log> log, const 
     const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     const Lsn cut = common.position.lsn;
     // After a boot, only a bounded intent says how far the database can be.
-    const bool is_known = last && !last->syncing && (last->bounded || last->boot == boot_id());
+    const bool is_known =
+        last && !last->syncing && (last->bounded || last->boot == boot_id_of(layout.directory));
+    // Once the records are gone, only the intent can tell that the database may have them.
+    if (last && !last->syncing && !(is_known && last->target.position.lsn <= cut)) {
+        IntentFile intent = TANIST_TRY(IntentFile::open(layout.intent()));
+        intent.set_database(layout.db, last->inode);
+        TANIST_TRY(intent.write({.done = last->done, .syncing = true}, true));
+    }
     const bool needs_records = is_known && last->target.position.lsn < cut &&
                                log->base().position.lsn < cut && cut <= log->end().position.lsn;
     return needs_records ? Log::truncate(std::move(log), common) : log->reset(common);

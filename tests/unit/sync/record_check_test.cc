@@ -19,7 +19,7 @@ struct Checked {
         return reader->header_of(primary.end().position.lsn).value();
     }
     bool may_be_at(const RecordHeader& record) {
-        return tanist::may_be_at(*handle, *reader, record).value();
+        return tanist::may_be_at(*handle, *reader, record, Lsn(record.lsn.value - 1)).value();
     }
 };
 
