@@ -11,12 +11,6 @@ namespace {
 // A base is dated when it is complete. Commits go on meanwhile, and its replica may lag.
 constexpr std::chrono::minutes kBaseDatedWithin{5};
 
-struct RecordMark {
-    ArchivePoint point;
-    UtcTime time;
-    bool is_epoch = false;  // known only if the record was read
-};
-
 RecordMark end_of(const ArchivedFile& file) { return {file.last, file.time}; }
 
 std::string say(const RecordMark& mark) {
@@ -32,6 +26,15 @@ const ArchivedFile* file_at(const Timeline& timeline, Position position) {
     const bool fits = file.from.lsn() < position.lsn && file.from.position < position &&
                       position <= file.last.position;
     return fits ? &file : nullptr;
+}
+
+Status read_marks(const HistoryFolder& history, const ArchivedFile& file,
+                  const std::function<void(const RecordMark&)>& visit) {
+    return read_log_file(history, file, history.read_part(file.part_name(0)),
+                         {.record = [&](const RecordHeader& record) {
+                             visit({point_of(record), utc_time_of(record.commit_time_ns),
+                                    record.kind == RecordKind::epoch});
+                         }});
 }
 
 class Planner {
@@ -134,21 +137,8 @@ class Planner {
     }
 
   private:
-    // After a boot, an engine writes its EPOCH before it notices a change. So an EPOCH at the end
-    // says nothing about the time before it. If a file cannot be read, its name counts.
-    RecordMark last_change(const Timeline& timeline) const {
-        for (auto file = timeline.logs.rbegin(); file != timeline.logs.rend(); ++file) {
-            std::optional<RecordMark> last;
-            const Status read = read_marks(**file, [&](const RecordMark& mark) {
-                if (!mark.is_epoch) last = mark;
-            });
-            if (!read || last) return read ? *last : end_of(**file);
-        }
-        return end_of(*timeline.logs.back());
-    }
-
     bool ends_before(const Timeline& timeline, UtcTime time) const {
-        return timeline.logs.back()->time < time || last_change(timeline).time < time;
+        return timeline.logs.back()->time < time || last_change(history_, timeline).time < time;
     }
 
     // True if each file of this timeline ends after that time, and so does an earlier timeline.
@@ -160,21 +150,12 @@ class Planner {
         });
     }
 
-    Status read_marks(const ArchivedFile& file,
-                      const std::function<void(const RecordMark&)>& visit) const {
-        return read_log_file(history_, file, history_.read_part(file.part_name(0)),
-                             {.record = [&](const RecordHeader& record) {
-                                 visit({point_of(record), utc_time_of(record.commit_time_ns),
-                                        record.kind == RecordKind::epoch});
-                             }});
-    }
-
     Result<std::optional<RecordMark>> find(const Timeline& timeline, Position wanted) const {
         std::optional<RecordMark> found;
         const ArchivedFile* file = file_at(timeline, wanted);
         if (file == nullptr) return found;
         if (file->last.position == wanted) return std::optional(end_of(*file));
-        TANIST_TRY(read_marks(*file, [&](const RecordMark& mark) {
+        TANIST_TRY(read_marks(history_, *file, [&](const RecordMark& mark) {
             if (mark.point.position == wanted) found = mark;
         }));
         return found;
@@ -201,7 +182,8 @@ class Planner {
         };
         for (const ArchivedFile* file : timeline.logs) {
             const bool begins_after = before && wanted < before->time && before->time <= file->time;
-            if (wanted < file->time && !begins_after) TANIST_TRY(read_marks(*file, visit));
+            if (wanted < file->time && !begins_after)
+                TANIST_TRY(read_marks(history_, *file, visit));
             visit(end_of(*file));
         }
         if (at_end) pass();
@@ -250,7 +232,7 @@ class Planner {
                       std::to_string(after.from.lsn().value) + " are missing"
                 : "the database was replaced, or changed while no engine ran";
         return missing(
-            "has a gap after " + say(last_change(*earlier)) + ": " + cause + ", and " +
+            "has a gap after " + say(last_change(history_, *earlier)) + ": " + cause + ", and " +
             (base == nullptr ? "no base follows" : "the next base is at " + say(end_of(*base))));
     }
 
@@ -347,6 +329,17 @@ std::vector<ArchivedFile> open_offers(const Catalog& catalog) {
         return offer.from.position <= catalog.tip()->last.position && !last.has(offer.from);
     });
     return open;
+}
+
+RecordMark last_change(const HistoryFolder& history, const Timeline& timeline) {
+    for (auto file = timeline.logs.rbegin(); file != timeline.logs.rend(); ++file) {
+        std::optional<RecordMark> last;
+        const Status read = read_marks(history, **file, [&](const RecordMark& mark) {
+            if (!mark.is_epoch) last = mark;
+        });
+        if (!read || last) return read ? *last : end_of(**file);
+    }
+    return end_of(*timeline.logs.back());
 }
 
 Result<RestorePlan> plan_restore(const HistoryFolder& history, const Catalog& catalog,

@@ -26,6 +26,17 @@ struct Timeline {
 // The first one ends at Catalog::tip(). Pure.
 std::vector<Timeline> timelines_of(const Catalog& catalog);
 
+struct RecordMark {
+    ArchivePoint point;
+    UtcTime time;
+    bool is_epoch = false;  // known only if the record was read
+};
+
+// The last record that is no EPOCH. If a gap follows the timeline, it begins there: after a boot,
+// an engine writes its EPOCH before it notices a change. A file that cannot be read counts by its
+// name.
+RecordMark last_change(const HistoryFolder& history, const Timeline& timeline);
+
 // The offers from which the last timeline leads on, or that it has yet to reach. No other offer can
 // be checked. It may be an accepted base whose hashes have come back from a copy. Pure.
 std::vector<ArchivedFile> open_offers(const Catalog& catalog);

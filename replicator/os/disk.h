@@ -42,7 +42,7 @@ Result<std::string> volume_of(const std::string& directory);
 BootId boot_id_of(const std::string& directory);
 enum class Mount { recorded, unrecorded, repeated };  // repeated: another one is recorded
 Mount find_mount(const std::string& directory);
-// Durable. After a failure the next mount may go unnoticed. One process at a time may call.
+// Durable. After a failure the next mount may go unnoticed.
 void record_mount(const std::string& directory);
 // On btrfs a store into a mapping needs a new block, and raises SIGBUS if the disk is full. This
 // makes an empty file reuse its blocks, unless a snapshot shares them.

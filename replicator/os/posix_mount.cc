@@ -5,9 +5,8 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
-#include <unistd.h>
 
-#include <array>
+#include <cstdio>
 
 #include "replicator/base/hash.h"
 #include "replicator/os/disk.h"
@@ -17,18 +16,19 @@ namespace {
 
 constexpr uint32_t kMountsMagic = 0x544D'4E54;  // "TNMT"
 constexpr uint64_t kMountsBytesMax = 512;
+constexpr uint64_t kPartitionsBytesMax = 1u << 20;
 
-// The content of `mounted`. A mount of zero is unknown.
+// The content of `mounted`. A mount of zero is unknown. The file also counts in a copy of the node,
+// which may have been taken from the crashed file system.
 struct Mounts {
     BootId boot;
-    uint64_t inode = 0;  // of the node's directory: a copy on another disk has lost no cache
     uint64_t first = 0;  // of this boot
     uint64_t last = 0;
     bool operator==(const Mounts&) const = default;
 };
 
 void transfer(auto& io, Is<Mounts> auto& mounts) {
-    io.fields(mounts.boot, mounts.inode, mounts.first, mounts.last);
+    io.fields(mounts.boot, mounts.first, mounts.last);
     io.checksum();
 }
 
@@ -43,12 +43,19 @@ std::string btrfs_name(const std::string& directory) {
     return uuid;
 }
 
+// /sys/dev/block has these names, too, but a container may have it masked.
 std::string device_name(uint64_t device) {
-    const std::string link =
-        "/sys/dev/block/" + std::to_string(major(device)) + ":" + std::to_string(minor(device));
-    std::array<char, 512> target;
-    const ssize_t bytes = ::readlink(link.c_str(), target.data(), target.size());
-    return bytes <= 0 ? "" : base_name({target.data(), static_cast<size_t>(bytes)});
+    const Result<Bytes> table = read_unchecked_file("/proc/partitions", kPartitionsBytesMax);
+    if (!table) return "";
+    const std::string text(as_text(*table));
+    for (size_t line = text.find('\n'); line != text.npos; line = text.find('\n', line + 1)) {
+        unsigned high = 0, low = 0;
+        char name[64];
+        if (std::sscanf(&text[line], "%u %u %*u %63s", &high, &low, name) == 3 &&
+            makedev(high, low) == device)
+            return name;
+    }
+    return "";
 }
 
 // Each mount makes a new directory below /sys/fs, and sysfs does not reuse its inodes. All
@@ -70,7 +77,7 @@ uint64_t present_mount(const std::string& directory, uint64_t device) {
     return is_there ? found.st_ino : 0;
 }
 
-// What `mounted` has of this boot and directory, and what it should have now. A process that cannot
+// What `mounted` has of this boot, and what it should have now. A process that cannot
 // tell the mount believes the file.
 std::pair<Mounts, Mounts> read_mounts(const std::string& directory) {
     const Result<FileStat> found = stat_path(directory);
@@ -79,10 +86,10 @@ std::pair<Mounts, Mounts> read_mounts(const std::string& directory) {
     Mounts recorded;
     ByteReader in(*bytes);
     if (in.u32() == kMountsMagic) transfer(in, recorded);
-    if (!in.ok() || recorded.boot != boot_id() || recorded.inode != found->inode) recorded = {};
+    if (!in.ok() || recorded.boot != boot_id()) recorded = {};
     const uint64_t now = present_mount(directory, found->device);
     if (now == 0) return {recorded, recorded};
-    return {recorded, {boot_id(), found->inode, recorded.first != 0 ? recorded.first : now, now}};
+    return {recorded, {boot_id(), recorded.first != 0 ? recorded.first : now, now}};
 }
 
 }  // namespace

@@ -124,19 +124,21 @@ void make_block(Control& control, const Id128<struct BootTag>& boot) {
 }
 
 // The block of an earlier mount is that of another boot. If it is in use, its users could not tell
-// the mounts apart, and have gone on with it.
+// the mounts apart. Unless an engine is among them, the next engine must still do a boot's work.
 Status follow_mount(Control& control, const File& file, bool make) {
     const std::string directory = directory_of(file.path());
-    const auto is_outdated = [&](Mount mount) {
-        return mount == Mount::repeated && !has_other_users(file) && control.nobody_present();
-    };
     const Mount mount = find_mount(directory);
-    if (!make && is_outdated(mount))
-        return Error{Errc::not_found, file.path() + " is of an earlier mount"};
-    if (!make || mount == Mount::recorded) return ok_status();
+    if (make && mount == Mount::unrecorded) record_mount(directory);
+    if (mount != Mount::repeated) return ok_status();
+    // Without the lock, two callers of nobody_present() would take each other for users.
     const MakerLock lock = TANIST_TRY(MakerLock::take(file));
-    if (is_outdated(find_mount(directory))) make_block(control, boot_id());
-    record_mount(directory);
+    if (find_mount(directory) != Mount::repeated) return ok_status();
+    if (!has_other_users(file)) {
+        if (!make) return Error{Errc::not_found, file.path() + " is of an earlier mount"};
+        if (control.nobody_present()) make_block(control, boot_id());
+        control->role.store(static_cast<uint32_t>(Role::unknown));
+    }
+    if (make) record_mount(directory);
     return ok_status();
 }
 

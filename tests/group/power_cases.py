@@ -474,6 +474,7 @@ def a_restore_into_a_gap_is_refused_also_if_a_boot_came_first(lab):
     sync('-f', 'a'), boot(lab), run(DB, TWENTY), (then := now()), run(DB, 'DELETE FROM t')
     start_with_archive(lab, '50ms'), eventually(lambda: str(lab.must('restore', '--list', 'archive')).count("'ok'") == 2)
     assert 'has a gap' in str(done := lab.tanist('restore', 'archive', 'out.db', '--to-time', then)), done
+    lab.must('restore', 'archive', 'out.db', '--to-time', lab.must('restore', '--list', 'archive')['histories'][0]['ranges'][0]['to']['time'])
 
 
 @case
@@ -482,3 +483,12 @@ def a_power_cut_after_a_switchover_reports_no_lost_commits(lab):
     insert(db := lab.waiting(DB, 'applied:1'), 2), db.close(), lab.streams('a'), lab.must('switchover', 'a'), lab.streams('b')
     lab.cut_power('b'), lab.start('b'), lab.streams('b')
     assert lab.saved('b') == []
+
+
+@case
+def an_old_wal_beside_a_complete_file_stops_the_primary_after_a_power_cut(lab):
+    set_up(lab)
+    program, old = Program(lab, 'INSERT INTO t VALUES(0)'), pathlib.Path(DB + '-wal').read_bytes()
+    for value in range(1, 6):
+        program.end(), (program := Program(lab, f'INSERT INTO t VALUES({value})'))
+    sync('-f', 'a'), boot(lab), values(DB), pathlib.Path(DB + '-wal').write_bytes(old), refuses_to_start(lab)

@@ -1,4 +1,5 @@
 """A file system loses its cache without a boot: it has crashed, or its volume was detached. They need root."""
+import power_cases
 from groups import *
 from power_cases import DB, OTHER_TABLE, TWENTY, Program, set_up, start, sync
 from replica_power_cases import B, flag, idle_pair, start as start_replica
@@ -51,3 +52,19 @@ def a_groups_replica_repairs_its_files_after_a_remount(lab):
     lab.own_machine('b'), create('a/x.db', 1), lab.cluster(), sync('-f', 'b')
     insert(lab.waiting('a/x.db', 'applied:1'), 2), lab.stop('b'), sync('b/.group-tanist/ledger'), lab.remount('b')
     lab.start('b'), become_equal('a', 'b')
+
+
+@case
+def a_program_that_cannot_see_a_remount_hides_it_from_no_daemon(lab):
+    def enter_without_sys(node):
+        enter_machine(node), LIBC.mount(b'tmpfs', b'/sys/fs', b'tmpfs', 0, None)
+    lose_twenty(lab)
+    with unittest.mock.patch.object(power_cases, 'enter_machine', enter_without_sys):
+        Program(lab, 'SELECT * FROM t')
+    start(lab, 'a'), shows(DB, *range(20))
+
+
+@case
+def a_copy_from_a_crashed_file_system_gets_its_commits_back(lab):
+    lose_twenty(lab), subprocess.run('mkdir kept && cp -a a/x.db* kept && mv a/x.db-tanist a/former && cp -a kept/x.db-tanist a', shell=True, check=True)
+    start(lab, 'a'), shows(DB, *range(20))

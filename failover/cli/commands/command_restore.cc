@@ -67,7 +67,7 @@ Json moment_json(const ArchivedFile& file) {
 }
 
 // Each timeline can be restored from its first base on. A branch is listed from its fork point.
-Json ranges_json(const Catalog& catalog) {
+Json ranges_json(const HistoryFolder& history, const Catalog& catalog) {
     Json ranges = Json::array();
     std::vector<Timeline> timelines = timelines_of(catalog);
     std::ranges::reverse(timelines);
@@ -81,7 +81,10 @@ Json ranges_json(const Catalog& catalog) {
         }
         ranges.push_back(
             {{"from", moment_json(*begin)}, {"to", moment_json(end)}, {"state", state}});
-        if (begin->time > end.time) ranges.back()["from"]["time"] = to_string(end.time);
+        const bool has_gap = !timeline.is_branch && &timeline != &timelines.back();
+        const UtcTime until = has_gap ? last_change(history, timeline).time : end.time;
+        ranges.back()["to"]["time"] = to_string(until);
+        if (begin->time > until) ranges.back()["from"]["time"] = to_string(until);
     }
     return ranges;
 }
@@ -116,7 +119,7 @@ Exit list_archive(const OpenArchive& archive, bool json) {
                              {"encrypted", catalog.tip() != nullptr && catalog.tip()->key != 0},
                              {"bases", bases},
                              {"log_files", catalog.logs.size()},
-                             {"ranges", ranges_json(catalog)}});
+                             {"ranges", ranges_json(span.history, catalog)}});
         if (!json) print_history(histories.back());
     }
     if (json) print_json({{"histories", histories}});

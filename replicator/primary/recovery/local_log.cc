@@ -20,6 +20,7 @@ constexpr int kWalsMax = 3;
 // created anew has a random salt.
 constexpr uint32_t kRestartsMax = 4096;
 constexpr uint32_t kPaddingFramesMax = 128;  // a sector has at most 64 KiB
+constexpr Nanos kCapturedWithin = 10s;       // a record has the time of its capture
 constexpr auto kReplayLockPatience = std::chrono::seconds(10);
 
 bool same_wal(const RecordHeader& record, const WalEnd& wal) {
@@ -58,6 +59,18 @@ bool is_noted_to_follow(const RecordHeader& record, const WalEnd& wal) {
 // The WAL is neither the record's nor one from which restarts have led to it.
 bool may_follow(const RecordHeader& record, const WalEnd& wal) {
     return record.wal.salt1 - wal.salt1 > kRestartsMax;
+}
+
+// The frames of an old WAL that was put back would hide later pages of the file.
+Result<bool> may_be_stale(Log& log, const RecordHeader& newest, const WalEnd& wal) {
+    if (wal.frame == 0) return false;
+    if (wal.modified_ns < newest.commit_time_ns - kCapturedWithin.count()) return true;
+    const std::unique_ptr<LogReader> reader = log.reader();
+    const Lsn base = log.base().position.lsn;
+    for (Lsn lsn = log.end().position.lsn; lsn > base; lsn = Lsn(lsn.value - 1)) {
+        if (same_wal(TANIST_TRY(reader->header_of(lsn)), wal)) return true;
+    }
+    return false;
 }
 
 // Whether the database file alone has everything up to the log's newest record with a place.
@@ -357,6 +370,7 @@ Result<Replayed> replay(const SqliteApi& api, const Layout& layout, Log& log,
     WalEnd wal = TANIST_TRY(end_of_wal(*handle, log, *header, begun));
     const bool is_written = TANIST_TRY(is_written_since_recovery(*handle, *header));
     wal.is_written_early = TANIST_TRY(was_refused(layout, log)) || is_written;
+    wal.modified_ns = TANIST_TRY(stat_if_there(db_path + "-wal")).modified_ns;
     const std::unique_ptr<LogReader> reader = log.reader();
     const auto shows = [&](const RecordHeader& record) {
         if (record.kind == RecordKind::gap) return was_written_after(db_path, record);
@@ -454,7 +468,8 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
     }
     if (!newest) return OwnPlace{};
     // A program without the extension notes no salts. Then the pages beneath its WAL tell.
-    const bool can_tell = !met && newest->kind == RecordKind::commit && may_follow(*newest, wal);
+    const bool can_tell = !met && newest->kind == RecordKind::commit && may_follow(*newest, wal) &&
+                          !TANIST_TRY(may_be_stale(log, *newest, wal));
     return OwnPlace{can_tell && TANIST_TRY(shows(*newest)) ? Kind::covered : Kind::unknown, {}};
 }
 

@@ -39,6 +39,7 @@ struct WalEnd {
     std::optional<WalMoment> after = {};
     // A program without the extension has written since the boot. It may have restarted the WAL.
     bool is_written_early = false;
+    int64_t modified_ns = 0;  // of the -wal; 0: unknown
     // Whether the frame that a record of this WAL names is that record's last frame.
     std::function<Result<bool>(const RecordHeader&)> passes_through = {};
     // The checksum after `copies` repetitions of this frame. Zero: the frame ends no commit.
