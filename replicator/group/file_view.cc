@@ -100,7 +100,7 @@ Status FileView::refresh() {
     if (is_open_ && users == LockKind::none && held_ != Held::wal) {
         return refused(path_ +
                        " was replaced while a program has it open, or that program has lost its "
-                       "lock by opening it without SQLite; let that program close the database");
+                       "lock (docs/files.md); let it close the database");
     }
     if (is_open_) TANIST_TRY(read_wal_state());
     if (place_.wal.max_frame == 0) TANIST_TRY(read_file_state(users));
@@ -580,11 +580,11 @@ void FileView::close() {
     write_back_ = {};
     unpin();
     release();
+    const auto is_shared = [&] { return is_locked_by_other_process(index_, kConnectedLock); };
     if (connection_ && !file_.is_in_place() && !has_other_users() &&
-        connection_->checkpoint_passive() && wal_.is_in_place() &&
-        !is_locked_by_other_process(index_, kConnectedLock)) {
+        connection_->checkpoint_passive() && wal_.is_in_place() && !is_shared())
         static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
-    }
+    if (connection_ && is_shared()) connection_->checkpoint_at_close(false);  // after a lost lock
     // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.
     const bool was_kept = std::exchange(connection_, nullptr) != nullptr;
     if (reader_.is_reading()) return;  // a later close() or the destructor does the rest

@@ -126,6 +126,7 @@ class CaptureLoop {
     bool leave_stale_wal();                        // true: the file was restored
     Use drop_wal();
     Result<bool> remove_wal();
+    bool others_are_connected() const;
     bool has_connections();
     void find_stale_wal_at_rest();
     void end_restore_notice();

@@ -122,8 +122,8 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
                            .is_pack = options_.layout.is_group(),
                            .wal_birth = wal_birth};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
-    handle_->checkpoint_at_close();
-    checkpoints_->checkpoint_at_close();
+    handle_->checkpoint_at_close(true);
+    checkpoints_->checkpoint_at_close(true);
     file_lock_.release();
     left_at_ns_ = 0;
     alone_since_ = {};
@@ -179,7 +179,10 @@ Status CaptureLoop::refuse_another_name() {
 void CaptureLoop::detach() {
     control_->wal_inode.store(0);
     capturer_.reset();
-    if (wal_is_ours()) {
+    if (wal_is_ours() && is_index_used_by_others(options_.layout.db)) {
+        if (handle_) handle_->checkpoint_at_close(false);
+        if (checkpoints_) checkpoints_->checkpoint_at_close(false);
+    } else if (wal_is_ours()) {
         if (handle_) handle_->leave_no_wal();
         if (checkpoints_) checkpoints_->leave_no_wal();
     }
@@ -226,12 +229,19 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
 
 // A group's pack is open in this process, where no lock shows it.
 bool CaptureLoop::is_in_use() {
-    return options_.layout.is_group() || file_lock_.others() || !control_.nobody_present();
+    return options_.layout.is_group() || others_are_connected() || !control_.nobody_present();
+}
+
+// A program may have lost its lock on the file, and still have that on the wal-index. Up to SQLite
+// 3.55.0, one thread's close can drop the lock that another thread has just taken (unixClose).
+bool CaptureLoop::others_are_connected() const {
+    return file_lock_.others() ||
+           (capturer_ && wal_is_ours() && is_index_used_by_others(options_.layout.db));
 }
 
 // Unlike is_in_use(), this leaves out a program that waits for the engine in its open or close.
 bool CaptureLoop::has_connections() {
-    return options_.in_application ? is_in_use() : file_lock_.others();
+    return options_.in_application ? is_in_use() : others_are_connected();
 }
 
 // While no program has the database open, any change of the file counts as a replacement. So the

@@ -232,8 +232,9 @@ Status SqliteHandle::configure() {
     return ok_status();
 }
 
-void SqliteHandle::checkpoint_at_close() {
-    api_->db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, static_cast<int*>(nullptr));
+void SqliteHandle::checkpoint_at_close(bool does) {
+    api_->db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, does ? 0 : 1,
+                    static_cast<int*>(nullptr));
 }
 
 void SqliteHandle::leave_no_wal() {

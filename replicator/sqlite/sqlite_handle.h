@@ -56,7 +56,7 @@ class SqliteHandle {
     Error last_error() const;  // of a call on connection()
     // Clears PERSIST_WAL: the last connection to close deletes the WAL, as usual in SQLite.
     void leave_no_wal();
-    void checkpoint_at_close();  // ends Options::checkpoints_at_close = false
+    void checkpoint_at_close(bool does);  // overrides Options::checkpoints_at_close
     // Like PRAGMA synchronous=OFF, which would parse the schema. It also covers sync_wal() and
     // sync_db(). Do not combine it with share_exclusive_locks_of().
     void skip_syncs();

@@ -150,3 +150,38 @@ def the_status_names_a_writer_without_locks_until_it_closes(lab):
     db.executescript('PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=DELETE; INSERT INTO t VALUES(1)')
     eventually(lambda: 'is written without a WAL' in lab.problems(A))
     db.close(), shows(B, 1), eventually(lambda: 'without a WAL' not in lab.problems(A))
+
+
+def without_its_lock(lab):
+    """A program without the extension closes a second descriptor of its database. Returns a function that runs a script there."""
+    program = lab.spawn([sys.executable, '-uc', """if 1:
+        import sqlite3, sys
+        (db := sqlite3.connect('a/x.db', timeout=60)).executescript('INSERT INTO t VALUES(2)'), open('a/x.db').close()
+        for script in sys.stdin:
+            db.executescript(script), print()"""], 'program.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    def execute(script):
+        print(script, file=program.stdin, flush=True), program.stdout.readline()
+    return execute('') or execute
+
+
+def single_pair(lab):
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), os.mkdir('b')
+    lab.serve('b', '--db', 'b/x.db'), lab.add('a/x.db', 'b'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1)
+    eventually(lambda: not os.path.exists('a/x.db-wal'))
+
+
+@case
+def the_engine_keeps_the_wal_of_a_program_that_has_lost_its_lock(lab):
+    single_pair(lab)
+    execute, until = without_its_lock(lab), time.monotonic() + 2  # the engine would rest after 0.3 s
+    eventually(lambda: time.monotonic() > until or not os.path.exists('a/x.db-wal'))
+    execute('INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
+
+
+@case
+def a_stop_keeps_the_wal_of_a_program_that_has_lost_its_lock(lab):
+    single_pair(lab)
+    execute = without_its_lock(lab)
+    shows('b/x.db', 1, 2), lab.stop('a')
+    assert os.path.exists('a/x.db-wal')
+    execute('INSERT INTO t VALUES(3)'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1, 2, 3)
