@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-#include "extension/commit/commit_wait.h"
+#include "extension/commit_wait.h"
 #include "extension/host/engine_starter.h"
 #include "extension/wal_file.h"
 #include "extension/wal_gate.h"

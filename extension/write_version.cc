@@ -41,9 +41,10 @@ const void* WriteVersion::restore(const void* in, int count, int64_t offset) {
 }
 
 bool has_read_only_mark(sqlite3_file* file) {
-    uint8_t header[kAt + 1];
+    uint8_t header[kAt + 2];
     return file->pMethods->xRead(file, header, sizeof header, 0) == SQLITE_OK &&
-           is_page_1(header, sizeof header) && header[kAt] == kReadOnly;
+           is_page_1(header, sizeof header) && header[kAt] == kReadOnly &&
+           header[kAt + 1] != kReadOnly;  // SQLite's branch wal2 has 3 in both bytes
 }
 
 void mend_copy_of_replica(sqlite3_file* file) {

@@ -1,7 +1,7 @@
 // The half of CommitWait that waits for a commit that is visible already.
 #include <utility>
 
-#include "extension/commit/commit_wait.h"
+#include "extension/commit_wait.h"
 #include "extension/database_file.h"
 #include "extension/host/connection.h"
 #include "extension/host/host.h"

@@ -1,7 +1,8 @@
 // The part of CommitWait that sees SQLite's writes to the WAL, and finds the commit among them.
+#include <bit>
 #include <utility>
 
-#include "extension/commit/commit_wait.h"
+#include "extension/commit_wait.h"
 #include "extension/database_file.h"
 #include "extension/host/host.h"
 #include "extension/vfs.h"
@@ -48,7 +49,10 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     if (bytes.size() == kWalHeaderBytes && offset == 0)
         new_wal_ = WalMoment{.salt1 = load_be32(&bytes[16]), .salt2 = load_be32(&bytes[20])};
     if (bytes.size() != kWalFrameHeaderBytes) {
-        const int rc = write_real(real, bytes, offset);
+        // What is neither a header nor a page may contain the header of the last frame.
+        const bool may_be_last = !std::has_single_bit(bytes.size()) && !(writing_ && ended_);
+        int rc = may_be_last ? may_end(file) : SQLITE_OK;
+        if (rc == SQLITE_OK) rc = write_real(real, bytes, offset);
         if (rc == SQLITE_OK) last_write_ = {offset, bytes.size()};
         return rc;
     }

@@ -1,4 +1,4 @@
-#include "extension/commit/commit_wait.h"
+#include "extension/commit_wait.h"
 
 #include <algorithm>
 #include <utility>

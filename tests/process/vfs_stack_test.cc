@@ -75,6 +75,10 @@ int run_through(const char* vfs, const std::string& path, const std::string& sql
     return rc;
 }
 
+doctest::skip if_header_comes_first() {
+    return doctest::skip(sqlite3_libversion_number() >= 3055000);
+}
+
 constexpr int kNotConfirmed = SQLITE_IOERR | (84 << 8);
 constexpr int kCommittedUnconfirmed = SQLITE_IOERR | (85 << 8);
 
@@ -137,11 +141,14 @@ struct Replicated {
     }
     ~Replicated() { sqlite3_close(db); }
     int run(const char* sql) { return sqlite3_exec(db, sql, nullptr, nullptr, nullptr); }
-    // Commits a table that no replica confirms, and returns the extended code.
-    int commit_in_vain() {
+    void take_role(Role role) {
         auto control = Control::open(Layout(path).control(), false, false);
         REQUIRE(control.ok());
-        (*control)->role = static_cast<uint32_t>(Role::primary);
+        (*control)->role = static_cast<uint32_t>(role);
+    }
+    // Commits a table that no replica confirms, and returns the extended code.
+    int commit_in_vain() {
+        take_role(Role::primary);
         run("PRAGMA tanist_ack_timeout='10ms'; PRAGMA tanist_ack='durable:1'; "
             "CREATE TABLE unconfirmed(x)");
         return sqlite3_extended_errcode(db);
@@ -191,7 +198,7 @@ TEST_CASE("vfs stack: a VFS above may name the files itself") {
     }
 }
 
-TEST_CASE("vfs stack: a frame's header and page are one write") {
+TEST_CASE("vfs stack: a frame's header and page are one write" * if_header_comes_first()) {
     tanist::testing::load_without_daemon();
     Replicated app("tanist");
     REQUIRE(app.run("INSERT INTO t VALUES(1)") == SQLITE_OK);
@@ -200,7 +207,8 @@ TEST_CASE("vfs stack: a frame's header and page are one write") {
     CHECK(writes_of_this_thread() - before < 30);
 }
 
-TEST_CASE("vfs stack: a VFS above reads the header that it has just written") {
+TEST_CASE("vfs stack: a VFS above reads the header that it has just written" *
+          if_header_comes_first()) {
     tanist::testing::load_without_daemon();
     static sqlite3_vfs reading = reading_vfs();
     REQUIRE(sqlite3_vfs_register(&reading, 0) == SQLITE_OK);
@@ -218,7 +226,8 @@ TEST_CASE("vfs stack: a commit that rewrites spilled frames can be recovered") {
     }
 }
 
-TEST_CASE("vfs stack: a commit can be recovered in whichever way its frames are written") {
+TEST_CASE("vfs stack: a commit can be recovered in whichever way its frames are written" *
+          if_header_comes_first()) {
     tanist::testing::load_without_daemon();
     for (const bool joins : {false, true}) {
         Replicated app(register_reordering_vfs(joins));
@@ -227,14 +236,27 @@ TEST_CASE("vfs stack: a commit can be recovered in whichever way its frames are 
     }
 }
 
-TEST_CASE("vfs stack: a commit is held back if its pages come before their headers") {
+TEST_CASE("vfs stack: a commit is held back if its pages come before their headers" *
+          if_header_comes_first()) {
     tanist::testing::load_without_daemon();
     Replicated app(register_reordering_vfs(false));
     CHECK(app.commit_in_vain() == kNotConfirmed);
     CHECK(app.run_on_recovered("SELECT * FROM unconfirmed") == SQLITE_ERROR);
 }
 
-TEST_CASE("vfs stack: a commit that could not be held back still waits for its rule") {
+TEST_CASE("vfs stack: a commit that could not be held back still waits for its rule" *
+          if_header_comes_first()) {
     tanist::testing::load_without_daemon();
     CHECK(Replicated(register_reordering_vfs(true)).commit_in_vain() == kCommittedUnconfirmed);
+}
+
+TEST_CASE("vfs stack: a fence stops a transaction in whichever way its frames are written" *
+          if_header_comes_first()) {
+    tanist::testing::load_without_daemon();
+    for (const bool joins : {false, true}) {
+        Replicated app(register_reordering_vfs(joins));
+        REQUIRE(app.run("BEGIN; INSERT INTO t VALUES(1)") == SQLITE_OK);
+        app.take_role(Role::fenced);
+        CHECK(app.run("COMMIT") == SQLITE_IOERR);
+    }
 }

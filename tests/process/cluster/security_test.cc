@@ -444,6 +444,8 @@ TEST_CASE("security: a new replica is private, also in an empty file that others
     fs::permissions(node.db, fs::perms(0644));
     cluster.must_add(node);
     cluster.insert(1);
+    // The comparison would give an empty file its first page, in a newer SQLite.
+    REQUIRE(eventually([&] { return stat_path(node.db)->bytes != 0; }));
     REQUIRE(cluster.equal_soon(node.db));
     CHECK((stat_path(node.db)->mode & 0777) == 0600);
 }
