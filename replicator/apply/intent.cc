@@ -6,6 +6,7 @@
 
 #include "replicator/os/disk.h"
 #include "replicator/os/event.h"
+#include "replicator/os/mount/mount.h"
 
 namespace tanist {
 namespace {

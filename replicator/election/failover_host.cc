@@ -4,7 +4,7 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/members/removal.h"
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/os/random.h"

@@ -1,6 +1,6 @@
 #include "replicator/election/promise_file.h"
 
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 
 #include <array>
 

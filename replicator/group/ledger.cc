@@ -6,7 +6,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/sync/page_reader.h"
 

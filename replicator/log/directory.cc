@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 
 namespace tanist {
 namespace {

@@ -13,8 +13,8 @@
 #include "replicator/log/recent_writes.h"
 #include "replicator/log/record_form.h"
 #include "replicator/log/stored_delta.h"
-#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/os/mount/mount.h"
 
 namespace tanist {
 

@@ -9,8 +9,8 @@
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/role/own_voters.h"
-#include "replicator/os/disk.h"
 #include "replicator/os/event.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/status/differences.h"
 

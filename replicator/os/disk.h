@@ -33,17 +33,6 @@ Result<std::string> subvolume_of(const std::string& directory);
 // The same, or "@" and the id of the file system for the root of an ext4. All those roots have one
 // inode, and their birth is in whole seconds. So disks from one script have the same birth_of().
 Result<std::string> volume_of(const std::string& directory);
-// A file system that has crashed, or was detached, loses its page cache without a boot. So for a
-// node's files, each new mount counts as a boot. The node's file `mounted` tells the mounts apart.
-// That needs ext4, XFS, btrfs or F2FS, and /sys. Otherwise only the kernel's boots count.
-//
-// The id for everything that this node believes without an fsync. It is boot_id() during the first
-// mount of a boot. `directory`: the node's.
-BootId boot_id_of(const std::string& directory);
-enum class Mount { recorded, unrecorded, repeated };  // repeated: another one is recorded
-Mount find_mount(const std::string& directory);
-// Durable. After a failure the next mount may go unnoticed.
-void record_mount(const std::string& directory);
 // On btrfs a store into a mapping needs a new block, and raises SIGBUS if the disk is full. This
 // makes an empty file reuse its blocks, unless a snapshot shares them.
 void overwrite_in_place(const File& empty);

@@ -17,7 +17,7 @@
 //   alarm         the last security alarm; one line         config/state/alarm.h
 //   audit.log     commands, changes of role; JSON lines     config/state/audit.h
 //   control       shared memory of extension and engine     shm/control_block.h
-//   mounted       the file system's mounts in this boot     os/disk.h
+//   mounted       the file system's mounts in this boot     os/mount/mount.h
 //   chime         FIFO: waiting commits wake the engine     os/event.h
 //   ship.lock     flock: the engine of this database        peer/local/ship_lock.h
 //   log/          the replication log; log/next: of a sync  log/log.h, sync/sync_log.h

@@ -5,7 +5,7 @@
 
 #include "replicator/config/trust.h"
 #include "replicator/members/member_list.h"
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/peer/status_poll.h"

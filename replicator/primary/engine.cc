@@ -1,7 +1,6 @@
 #include "replicator/primary/engine.h"
 
 #include <algorithm>
-#include <atomic>
 
 #include "replicator/config/commit_settings.h"
 #include "replicator/group/packer/packer.h"
@@ -10,8 +9,8 @@
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/death_notice.h"
-#include "replicator/os/disk.h"
 #include "replicator/os/event.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/log_options.h"

@@ -2,7 +2,7 @@
 
 #include "replicator/apply/intent.h"
 #include "replicator/config/commit_settings.h"
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/replica/replica_state.h"
 
 namespace tanist {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/random.h"
 #include "replicator/shm/control_block.h"
 

@@ -4,7 +4,7 @@
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/group/whole_group.h"
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {

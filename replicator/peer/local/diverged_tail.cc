@@ -9,6 +9,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/sqlite/sqlite_handle.h"

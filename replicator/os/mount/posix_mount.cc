@@ -1,4 +1,3 @@
-// Tells one mount of a file system from the next: see boot_id_of().
 #include <linux/btrfs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
@@ -9,7 +8,7 @@
 #include <cstdio>
 
 #include "replicator/base/hash.h"
-#include "replicator/os/disk.h"
+#include "replicator/os/mount/mount.h"
 
 namespace tanist {
 namespace {
