@@ -113,7 +113,8 @@ def a_doubted_primary_hands_over_to_the_replica_that_its_operator_has_chosen(lab
 
 @case
 def the_sync_around_a_damaged_record_ends_no_doubt_of_the_primary(lab):
-    damage_primary(lab), lab.tanist('verify', A), lab.stop('b'), insert(db := lab.connect(A), 'a rare text'), insert(db, 7)
+    damage_primary(lab), lab.tanist('verify', A), lab.stop('b'), insert(db := lab.connect(A), 'a rare text')
+    db.executescript('PRAGMA tanist_position; INSERT INTO t VALUES(7);' * 40)  # the log keeps its last 32 writes in memory
     with open(eventually(lambda: next((path for path in glob.glob(A + '-tanist/log/*') if b'a rare text' in open(path, 'rb').read()), None)), 'r+b') as log:
         log.seek(log.read().index(b'a rare text')), log.write(b'A')
     start(lab, 'b'), eventually(lambda: 'may be damaged' in lab.problems(A))
