@@ -68,3 +68,11 @@ def a_program_that_cannot_see_a_remount_hides_it_from_no_daemon(lab):
 def a_copy_from_a_crashed_file_system_gets_its_commits_back(lab):
     lose_twenty(lab), subprocess.run('mkdir kept && cp -a a/x.db* kept && mv a/x.db-tanist a/former && cp -a kept/x.db-tanist a', shell=True, check=True)
     start(lab, 'a'), shows(DB, *range(20))
+
+
+@case
+def a_remount_of_the_databases_disk_alone_takes_no_confirmed_commit(lab):
+    lab.own_machine('a'), create(DB), lab.own_machine('n'), os.mkdir('n/node', 0o700), os.symlink(lab.folder + '/n/node', DB + '-tanist')
+    lab.must('init', DB), start_replica(lab, 'b'), lab.add(DB, 'b'), start(lab, 'a'), shows(B)
+    program = Program(lab, "PRAGMA tanist_ack='durable:1'; INSERT INTO ballast VALUES(1)")
+    sync('-f', 'a'), program('PRAGMA synchronous=NORMAL;' + TWENTY), lab.remount('a'), start(lab, 'a'), shows(DB, *range(20))

@@ -59,9 +59,11 @@ std::string device_name(uint64_t device) {
 
 // Each mount makes a new directory below /sys/fs, and sysfs does not reuse its inodes. All
 // containers and bind mounts see the same one, whereas their mount ids differ.
-uint64_t present_mount(const std::string& directory, uint64_t device) {
+uint64_t mount_of(const std::string& directory) {
+    struct stat found {};
     struct statfs facts {};
-    if (::statfs(directory.c_str(), &facts) != 0) return 0;
+    if (::stat(directory.c_str(), &found) != 0 || ::statfs(directory.c_str(), &facts) != 0)
+        return 0;
     const auto type = static_cast<uint32_t>(facts.f_type);
     const std::string kind = type == EXT4_SUPER_MAGIC    ? "ext4"
                              : type == XFS_SUPER_MAGIC   ? "xfs"
@@ -69,24 +71,30 @@ uint64_t present_mount(const std::string& directory, uint64_t device) {
                              : type == BTRFS_SUPER_MAGIC ? "btrfs"
                                                          : "";
     if (kind.empty()) return 0;
-    const std::string name = kind == "btrfs" ? btrfs_name(directory) : device_name(device);
-    struct stat found {};
+    const std::string name = kind == "btrfs" ? btrfs_name(directory) : device_name(found.st_dev);
     const bool is_there =
         !name.empty() && ::stat(("/sys/fs/" + kind + "/" + name).c_str(), &found) == 0;
     return is_there ? found.st_ino : 0;
 }
 
+// The database may be on another disk than the node's directory beside it.
+uint64_t present_mount(const std::string& directory) {
+    const uint64_t own = mount_of(directory);
+    const std::string outer = directory_of(directory);
+    const Result<FileStat> one = stat_path(directory), other = stat_path(outer);
+    return one && other && one->device != other->device ? own ^ (mount_of(outer) << 32) : own;
+}
+
 // What `mounted` has of this boot, and what it should have now. A process that cannot
 // tell the mount believes the file.
 std::pair<Mounts, Mounts> read_mounts(const std::string& directory) {
-    const Result<FileStat> found = stat_path(directory);
     const Result<Bytes> bytes = read_if_there(mounts_path(directory), kMountsBytesMax);
-    if (!found || !bytes) return {};
+    if (!bytes) return {};
     Mounts recorded;
     ByteReader in(*bytes);
     if (in.u32() == kMountsMagic) transfer(in, recorded);
     if (!in.ok() || recorded.boot != boot_id()) recorded = {};
-    const uint64_t now = present_mount(directory, found->device);
+    const uint64_t now = present_mount(directory);
     if (now == 0) return {recorded, recorded};
     return {recorded, {boot_id(), recorded.first != 0 ? recorded.first : now, now}};
 }
