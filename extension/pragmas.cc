@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "extension/database_file.h"
+#include "extension/host/connection.h"
 #include "replicator/base/ids.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/state/primary_endpoint.h"
@@ -223,6 +224,10 @@ int run_pragma(DatabaseFile& file, char** words) {
     if (same(name, "tanist_primary")) return answer(words, SQLITE_OK, primary_text(file));
     if (same(name, "tanist_status")) return answer(words, SQLITE_OK, status_text(file));
     if (value == nullptr) return SQLITE_NOTFOUND;
+    for (const char* key : {"key", "hexkey", "textkey", "rekey", "hexrekey", "textrekey"}) {
+        if (same(name, key) && *value != 0 && has_codec())
+            return answer(words, SQLITE_ERROR, kNoKey);
+    }
     report_if_ignored(file, name, value);
     if (same(name, "locking_mode") && same(value, "exclusive")) make_question(words[2]);
     if (same(name, "journal_mode")) {

@@ -329,6 +329,13 @@ std::unique_ptr<DatabaseFile> refused_database(const char* name, std::string why
     return database;
 }
 
+bool names_key(const char* uri) {
+    return std::ranges::any_of(std::array{"key", "hexkey", "textkey"}, [&](const char* name) {
+        const char* key = sqlite3_uri_parameter(uri, name);
+        return key != nullptr && *key != 0;
+    });
+}
+
 // Null: not replicated. If `refusal` is set, the database cannot be replicated.
 //
 // A VFS above this one may open files by names that it made itself. SQLite's functions for URI
@@ -346,6 +353,8 @@ std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
         refusal = found.error().message;
     } else if (sqlite3_uri_boolean(uri, "nolock", 0) != 0) {
         refusal = std::string(name) + " cannot be replicated with nolock=1; take it out";
+    } else if (names_key(uri) && has_codec()) {
+        refusal = kNoKey;
     }
     if (!refusal.empty() && !may_write(name, flags)) return nullptr;
     auto database = found.ok() ? std::move(*found) : std::make_unique<DatabaseFile>(name);
@@ -369,6 +378,9 @@ std::string why_refused(const std::string& path, sqlite3_file* real) {
         return path + " cannot be replicated over the VFS \"" + names +
                "\"; only \"unix\" shares its locks with the engine";
     }
+    // That VFS changes pages in a checkpoint, and would take this one's files for its own.
+    if (sqlite3_vfs_find("tmstmpvfs") != nullptr)
+        return path + " cannot be replicated beside the VFS tmstmpvfs; do not load it";
     std::array<char, kDatabaseMagic.size()> first{};
     const int rc = real->pMethods->xRead(real, first.data(), static_cast<int>(first.size()), 0);
     const bool plain = std::string_view(first.data(), first.size()) == kDatabaseMagic;

@@ -82,4 +82,9 @@ void end_stale_snapshots(sqlite3* db, int rc) noexcept {
         sqlite3_interrupt(db);
 }
 
+bool has_codec() {
+    return sqlite3_vfs_find("multipleciphers-unix") != nullptr ||
+           (sqlite3_api->compileoption_used != nullptr && sqlite3_compileoption_used("HAS_CODEC"));
+}
+
 }  // namespace tanist

@@ -32,4 +32,10 @@ bool runs_only_queries(sqlite3* db);
 // ended.
 void end_stale_snapshots(sqlite3* db, int rc) noexcept;
 
+// True if this process's SQLite can encrypt: SQLCipher, or SQLite3 Multiple Ciphers. The latter
+// leaves the WAL in plain text if another VFS lies above its own.
+bool has_codec();
+inline constexpr const char* kNoKey =
+    "an encrypted database cannot be replicated; set no key, and use an encrypted file system";
+
 }  // namespace tanist

@@ -194,7 +194,7 @@ Status PackJob::compare(Pack& pack, FileView& view) {
     for (; compared_ < end && (read = view.read(suspects_[compared_], image)); ++compared_) {
         const uint32_t pgno = suspects_[compared_];
         // The view takes the size of an open file from the wal-index, which is not encrypted.
-        if (pgno == 1 && !std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), image.begin())) {
+        if (pgno == 1 && !is_unencrypted(image)) {
             TANIST_TRY(view.check());
             return invalid(not_a_database(view.path()));
         }

@@ -32,6 +32,13 @@ inline uint32_t page_bytes_in(const DatabaseHeader& header) {
     return stored == 1 ? 65536 : stored;
 }
 
+// False for an encrypted page, also if its first 32 bytes are left in plain text.
+inline bool is_unencrypted(ByteView page) {
+    constexpr size_t kSchemaFormatAt = 44;
+    return as_text(page.first(kDatabaseMagic.size())) == kDatabaseMagic &&
+           load_be32(&page[kSchemaFormatAt]) <= UINT8_MAX;
+}
+
 // SQLite uses no page beyond this count. With SQLITE_FCNTL_CHUNK_SIZE the file is longer, and a
 // commit may state that length as the database's size. Nothing: the header has no valid count.
 inline std::optional<uint32_t> used_pages_in(ByteView header) {

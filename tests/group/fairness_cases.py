@@ -516,3 +516,10 @@ def a_backup_of_a_file_that_a_promotion_has_left_behind_says_so(lab):
     with lab.write_lock('b/x.db'):
         insert(lab.waiting('a/x.db'), 1), lab.fail_over()
         assert 'may be old' in lab.must('backup', 'b/x.db', 'copy')['warning'] and values('copy') == []
+
+
+@case
+def an_encrypted_file_with_a_plain_header_spoils_no_backup_of_the_others(lab):
+    create('a/y.db', 1), create('x.db', 1), (plain := pathlib.Path('x.db').read_bytes())
+    pathlib.Path('a/x.db').write_bytes(plain[:32] + bytes(byte ^ 0x5a for byte in plain[32:]))
+    lab.cluster(), eventually(lambda: 'encrypted' in problem_of(lab, 'x.db')), lab.must('backup', 'b', 'copy')

@@ -260,3 +260,15 @@ TEST_CASE("vfs stack: a fence stops a transaction in whichever way its frames ar
         CHECK(app.run("COMMIT") == SQLITE_IOERR);
     }
 }
+
+TEST_CASE("vfs stack: a key is refused where SQLite would use it") {
+    tanist::testing::load_without_daemon();
+    Replicated app("tanist");
+    CHECK(app.run("PRAGMA key='secret'") == SQLITE_OK);
+    sqlite3_vfs ciphers = *sqlite3_vfs_find("unix");
+    ciphers.zName = "multipleciphers-unix";
+    REQUIRE(sqlite3_vfs_register(&ciphers, 0) == SQLITE_OK);
+    CHECK(app.run("PRAGMA key='secret'") == SQLITE_ERROR);
+    CHECK(app.run("PRAGMA key=''") == SQLITE_OK);
+    sqlite3_vfs_unregister(&ciphers);
+}
