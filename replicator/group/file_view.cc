@@ -21,7 +21,6 @@ constexpr ByteRange kBackfillLock{123, 1};  // READ(0)
 constexpr ByteRange kRestartLock{127, 1};   // READ(4)
 constexpr ByteRange kWriteLock{120, 1};
 constexpr ByteRange kCheckpointLock{121, 1};
-constexpr ByteRange kConnectedLock{128, 1};
 // SQLite locks these eight bytes, and never reads or writes them (sqlite.org/walformat.html). The
 // first connection truncates the file, which clears them.
 constexpr size_t kIndexIdAt = 120;
@@ -43,12 +42,12 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal) {
     for (const char* suffix : {"-wal", "-shm", "-journal"}) {
-        const Result<FileStamp> beside = stamp_of(path + suffix);
-        if (!beside && beside.error().code != Errc::not_found)
-            return Error{Errc::io, beside.error().message};
+        const auto at = stamp_of(path + suffix);
+        if (!at && at.error().code != Errc::not_found) return Error{Errc::io, at.error().message};
     }
+    const bool parses = wal == WalOrigin::unknown;
     auto opened = SqliteHandle::open(
-        api, path, {.busy_timeout_ms = 0, .parses_schema = wal == WalOrigin::unknown});
+        api, path, {.busy_timeout_ms = 0, .spares_index_users = false, .parses_schema = parses});
     if (opened) (*opened)->leave_no_wal();
     return opened;
 }

@@ -126,6 +126,7 @@ class CaptureLoop {
     bool leave_stale_wal();                        // true: the file was restored
     Use drop_wal();
     Result<bool> remove_wal();
+    void lock_while_attached();
     bool others_are_connected() const;
     bool has_connections();
     void find_stale_wal_at_rest();
@@ -191,6 +192,7 @@ class CaptureLoop {
     std::unique_ptr<Capturer> capturer_;  // null: at rest
     SharedLock file_lock_;                // on the file at the path
     SharedLock moved_lock_;               // on the file that was there before
+    SharedLock attached_lock_;            // see lock_while_attached()
     File wal_;                            // the captured WAL; open, so that its inode is not reused
     FileStat left_stat_;                  // the database file as the engine left it
     FileSample left_sample_;

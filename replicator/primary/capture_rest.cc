@@ -124,6 +124,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
     handle_->checkpoint_at_close(true);
     checkpoints_->checkpoint_at_close(true);
+    if (options_.in_application) lock_while_attached();
     file_lock_.release();
     left_at_ns_ = 0;
     alone_since_ = {};
@@ -135,6 +136,13 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
     at_rest_.store(false);
     publish_attached();
     return ok_status();
+}
+
+// If the application closes any descriptor of the file, it drops the locks of these connections.
+// Another program's close would then delete the WAL.
+void CaptureLoop::lock_while_attached() {
+    Result<SharedLock> lock = SharedLock::open(options_.layout.db);
+    if (lock && lock->take()) attached_lock_ = std::move(*lock);
 }
 
 // A reader by the right name hides the other program. A brief one, such as `tanist doctor`, must
@@ -179,10 +187,8 @@ Status CaptureLoop::refuse_another_name() {
 void CaptureLoop::detach() {
     control_->wal_inode.store(0);
     capturer_.reset();
-    if (wal_is_ours() && is_index_used_by_others(options_.layout.db)) {
-        if (handle_) handle_->checkpoint_at_close(false);
-        if (checkpoints_) checkpoints_->checkpoint_at_close(false);
-    } else if (wal_is_ours()) {
+    attached_lock_ = {};
+    if (wal_is_ours()) {
         if (handle_) handle_->leave_no_wal();
         if (checkpoints_) checkpoints_->leave_no_wal();
     }
@@ -235,8 +241,9 @@ bool CaptureLoop::is_in_use() {
 // A program may have lost its lock on the file, and still have that on the wal-index. Up to SQLite
 // 3.55.0, one thread's close can drop the lock that another thread has just taken (unixClose).
 bool CaptureLoop::others_are_connected() const {
-    return file_lock_.others() ||
-           (capturer_ && wal_is_ours() && is_index_used_by_others(options_.layout.db));
+    if (file_lock_.others()) return true;
+    const bool is_index_of_file = capturer_ ? wal_is_ours() : !moved_lock_.is_open();
+    return is_index_of_file && is_index_used_by_others(options_.layout.db);
 }
 
 // Unlike is_in_use(), this leaves out a program that waits for the engine in its open or close.

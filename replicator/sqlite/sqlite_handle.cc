@@ -11,6 +11,7 @@
 #include "replicator/os/this_process/limits.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
+#include "replicator/sqlite/shared_lock.h"
 #include "replicator/sqlite/sqlite_query.h"
 
 namespace tanist {
@@ -178,6 +179,7 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     if (!options.checkpoints_at_close || finds_wal || looks_damaged)
         api.db_config(handle->db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, static_cast<int*>(nullptr));
     TANIST_TRY(entered);
+    handle->spares_index_users_ = options.spares_index_users;
     TANIST_TRY(handle->configure());
     if (options.leaves_wal_as_found && !finds_wal) handle->leave_no_wal();
     TANIST_TRY(handle->find_files());
@@ -289,6 +291,8 @@ SqliteHandle::~SqliteHandle() {
         if ((held_shared_ & (1u << slot)) != 0) unlock(slot, 1, false);
         if ((held_exclusive_ & (1u << slot)) != 0) unlock(slot, 1, true);
     }
+    // SQLite does the same since 3.51.0 (unixIsSharingShmNode).
+    if (spares_index_users_ && is_index_used_by_others(path_)) checkpoint_at_close(false);
     // All statements are finalised, so close() cannot fail.
     if (db_ != nullptr) api_->close(db_);
 }

@@ -30,6 +30,9 @@ class SqliteHandle {
         bool switch_to_wal = false;  // switch from rollback-journal mode to WAL
         int busy_timeout_ms = 2000;
         bool checkpoints_at_close = true;  // as the last connection
+        // A program that uses the wal-index counts as a connection, even if it has lost its lock on
+        // the file. That test keeps a descriptor. False: the caller makes the test, for many files.
+        bool spares_index_users = true;
         // For a connection that is not the file's owner. If there was a WAL, the close leaves it as
         // it is, because it may be of a former file. Otherwise the last close deletes the new one.
         bool leaves_wal_as_found = false;
@@ -128,6 +131,7 @@ class SqliteHandle {
     sqlite3_file* db_file_ = nullptr;
     sqlite3_file* wal_file_ = nullptr;
     std::string path_;
+    bool spares_index_users_ = false;
     std::string switched_from_;
     std::atomic<bool> sync_failed_ = false;
     uint32_t held_shared_ = 0;

@@ -152,16 +152,20 @@ def the_status_names_a_writer_without_locks_until_it_closes(lab):
     db.close(), shows(B, 1), eventually(lambda: 'without a WAL' not in lab.problems(A))
 
 
-def without_its_lock(lab):
-    """A program without the extension closes a second descriptor of its database. Returns a function that runs a script there."""
-    program = lab.spawn([sys.executable, '-uc', """if 1:
+def program(lab, path, extension=False):
+    """Returns a function that runs a script in another process, and returns the values of t. 'lose' makes that process lose its lock on the file."""
+    process = lab.spawn([sys.executable, '-uc', f"""if 1:
         import sqlite3, sys
-        (db := sqlite3.connect('a/x.db', timeout=60)).executescript('INSERT INTO t VALUES(2)'), open('a/x.db').close()
+        (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
+        {extension} and loader.load_extension('{lab.build}/tanist.so')
+        db = sqlite3.connect('{path}', timeout={PATIENCE}, isolation_level=None)
         for script in sys.stdin:
-            db.executescript(script), print()"""], 'program.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            [open('{path}').close() if sql == 'lose' else db.execute(sql).fetchall() for sql in script.strip().split('; ')]
+            print([value for value, in db.execute('SELECT v FROM t')])"""], 'program.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     def execute(script):
-        print(script, file=program.stdin, flush=True), program.stdout.readline()
-    return execute('') or execute
+        print(script, file=process.stdin, flush=True)
+        return json.loads(process.stdout.readline())
+    return execute
 
 
 def single_pair(lab):
@@ -172,16 +176,44 @@ def single_pair(lab):
 
 @case
 def the_engine_keeps_the_wal_of_a_program_that_has_lost_its_lock(lab):
-    single_pair(lab)
-    execute, until = without_its_lock(lab), time.monotonic() + 2  # the engine would rest after 0.3 s
+    single_pair(lab), (execute := program(lab, 'a/x.db'))('INSERT INTO t VALUES(2); lose')
+    until = time.monotonic() + 2  # the engine would rest after 0.3 s
     eventually(lambda: time.monotonic() > until or not os.path.exists('a/x.db-wal'))
     execute('INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
 
 
 @case
 def a_stop_keeps_the_wal_of_a_program_that_has_lost_its_lock(lab):
-    single_pair(lab)
-    execute = without_its_lock(lab)
-    shows('b/x.db', 1, 2), lab.stop('a')
+    single_pair(lab), program(lab, 'a/x.db')('INSERT INTO t VALUES(2); lose'), shows('b/x.db', 1, 2), lab.stop('a')
     assert os.path.exists('a/x.db-wal')
-    execute('INSERT INTO t VALUES(3)'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1, 2, 3)
+
+
+@case
+def an_engine_at_rest_wakes_for_a_program_that_has_lost_its_lock(lab):
+    single_pair(lab)
+    with lab.hanging_thread('a', 'capture'):
+        program(lab, 'a/x.db')('INSERT INTO t VALUES(2); PRAGMA wal_checkpoint; lose')
+    shows('b/x.db', 1, 2)
+
+
+@case
+def an_engine_thread_keeps_the_wal_of_its_program_that_has_lost_its_lock(lab):
+    single_pair(lab), lab.stop('a')
+    with unittest.mock.patch.dict(os.environ, TANIST_SHIP='thread'):
+        execute = program(lab, 'a/x.db', extension=True)
+    execute('INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2), execute('lose'), values('a/x.db')
+    assert execute('INSERT INTO t VALUES(3)') == values('a/x.db')
+
+
+@case
+def a_replicas_stop_keeps_the_snapshot_of_a_reader_that_has_lost_its_lock(lab):
+    single_pair(lab), (read := program(lab, 'b/x.db'))('BEGIN; SELECT * FROM t; lose')
+    run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2), lab.stop('b')
+    assert read('PRAGMA shrink_memory') == [1]
+
+
+@case
+def a_groups_replica_keeps_the_wal_of_a_reader_that_has_lost_its_lock(lab):
+    create('a/x.db', 1), lab.cluster(), (read := program(lab, 'b/x.db'))('SELECT 1')
+    insert(lab.waiting('a/x.db', 'applied:1'), 2), read('lose'), lab.stop('b')
+    assert os.path.exists('b/x.db-wal')
