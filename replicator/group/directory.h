@@ -45,7 +45,6 @@ struct ByteRange {
 };
 // SQLite's PENDING, RESERVED and SHARED locks on a database (os_unix.c).
 inline constexpr ByteRange kDatabaseLocks{0x40000000, 512};
-inline constexpr ByteRange kConnectedLock{128, 1};  // of the wal-index: each connection shares it
 enum class LockKind { none, shared, exclusive };
 // One of the locks on the range, except those of `file` itself.
 LockKind lock_on(const File& file, ByteRange range);

@@ -500,9 +500,6 @@ void FileCopy::close() {
     const Result<FileStamp> stamp = stamp_of(path_);
     known_.has_other_writer |= stamp && stamp->modified_ns != known_.place.stamp.modified_ns;
     check_open_content();
-    const Result<File> index = File::open_unchecked(path_ + "-shm", File::Mode::read);
-    if (index && is_locked_by_other_process(*index, kConnectedLock))
-        handle_->checkpoint_at_close(false);  // a reader may have lost its lock on the file
     handle_.reset();
     truncation_ = {};
     // SQLite leaves the WAL of a replaced file, and would play it into the new one.

@@ -126,6 +126,7 @@ class CaptureLoop {
     bool leave_stale_wal();                        // true: the file was restored
     Use drop_wal();
     Result<bool> remove_wal();
+    void doubt_index_if_replaced(const FileStat& file);
     void lock_while_attached();
     bool others_are_connected() const;
     bool has_connections();
@@ -192,9 +193,10 @@ class CaptureLoop {
     std::unique_ptr<Capturer> capturer_;  // null: at rest
     SharedLock file_lock_;                // on the file at the path
     SharedLock moved_lock_;               // on the file that was there before
-    SharedLock attached_lock_;            // see lock_while_attached()
-    File wal_;                            // the captured WAL; open, so that its inode is not reused
-    FileStat left_stat_;                  // the database file as the engine left it
+    bool index_may_be_of_former_file_ = false;
+    SharedLock attached_lock_;  // see lock_while_attached()
+    File wal_;                  // the captured WAL; open, so that its inode is not reused
+    FileStat left_stat_;        // the database file as the engine left it
     FileSample left_sample_;
     int64_t left_at_ns_ = 0;  // by the file system's clock; zero: the file has changed since
     std::shared_ptr<OverwriteWatch> overwrites_ = std::make_shared<OverwriteWatch>();

@@ -94,13 +94,17 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
         !judged || !same_file_state(*judged, left_stat_) || !is_missing_or_empty(db + "-wal");
     // The WAL may be of a former file. So if a step fails, the close must not write it back.
     open.checkpoints_at_close = false;
+    if (judged) doubt_index_if_replaced(*judged);
+    open.spares_index_users = !index_may_be_of_former_file_;
     was_read_only_ = is_read_only_by_mode(db) && acting_user() != 0;
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     if (DatabaseHeader header; handle_->read_db(0, header) && may_have_checksums(header))
         control_.set_notice(Topic::checksums, checksums_at_risk(base_name(db)));
-    checkpoints_ = TANIST_TRY(
-        SqliteHandle::open(api_, db, {.checkpoints_at_close = false, .parses_schema = false}));
+    checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db,
+                                                 {.checkpoints_at_close = false,
+                                                  .spares_index_users = open.spares_index_users,
+                                                  .parses_schema = false}));
     wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.
     // If the file was written meanwhile, the WAL must be judged again.
@@ -136,6 +140,12 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
     at_rest_.store(false);
     publish_attached();
     return ok_status();
+}
+
+// A program that has the former file open shares the wal-index, until a rest deletes that.
+void CaptureLoop::doubt_index_if_replaced(const FileStat& file) {
+    const uint64_t seen = control_->primary_file.inode.load();
+    index_may_be_of_former_file_ |= seen != 0 && seen != file.inode;
 }
 
 // If the application closes any descriptor of the file, it drops the locks of these connections.
@@ -227,6 +237,7 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     if (found == Use::none) {
         caught_up_.store(true);
         rest_not_before_ = {};
+        index_may_be_of_former_file_ = false;
     } else if (capturer_) {
         publish_attached();
     }
@@ -235,13 +246,15 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
 
 // A group's pack is open in this process, where no lock shows it.
 bool CaptureLoop::is_in_use() {
-    return options_.layout.is_group() || others_are_connected() || !control_.nobody_present();
+    return options_.layout.is_group() || file_lock_.others() || !control_.nobody_present() ||
+           others_are_connected();
 }
 
 // A program may have lost its lock on the file, and still have that on the wal-index. Up to SQLite
 // 3.55.0, one thread's close can drop the lock that another thread has just taken (unixClose).
 bool CaptureLoop::others_are_connected() const {
     if (file_lock_.others()) return true;
+    if (index_may_be_of_former_file_) return false;
     const bool is_index_of_file = capturer_ ? wal_is_ours() : !moved_lock_.is_open();
     return is_index_of_file && is_index_used_by_others(options_.layout.db);
 }

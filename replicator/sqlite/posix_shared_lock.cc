@@ -126,7 +126,10 @@ class KeptDescriptors {
         std::erase_if(fds_, [this](int kept) {
             struct stat found {};
             const bool is_deleted = ::fstat(kept, &found) == 0 && found.st_nlink == 0;
-            if (!is_deleted && !lock_out_connections(kept)) return false;
+            struct flock any = lock_of(F_WRLCK, 0, 0);  // connections outlast a removed -shm
+            const bool is_unused =
+                is_deleted && (::fcntl(kept, F_OFD_GETLK, &any) != 0 || any.l_type == F_UNLCK);
+            if (!is_unused && !lock_out_connections(kept)) return false;
             ::close(kept);
             std::erase(all_, kept);
             return true;

@@ -31,7 +31,7 @@ class SqliteHandle {
         int busy_timeout_ms = 2000;
         bool checkpoints_at_close = true;  // as the last connection
         // A program that uses the wal-index counts as a connection, even if it has lost its lock on
-        // the file. That test keeps a descriptor. False: the caller makes the test, for many files.
+        // the file. That test keeps a descriptor. False: only the lock on the file counts.
         bool spares_index_users = true;
         // For a connection that is not the file's owner. If there was a WAL, the close leaves it as
         // it is, because it may be of a former file. Otherwise the last close deletes the new one.

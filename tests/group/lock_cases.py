@@ -213,7 +213,12 @@ def a_replicas_stop_keeps_the_snapshot_of_a_reader_that_has_lost_its_lock(lab):
 
 
 @case
-def a_groups_replica_keeps_the_wal_of_a_reader_that_has_lost_its_lock(lab):
-    create('a/x.db', 1), lab.cluster(), (read := program(lab, 'b/x.db'))('SELECT 1')
-    insert(lab.waiting('a/x.db', 'applied:1'), 2), read('lose'), lab.stop('b')
-    assert os.path.exists('b/x.db-wal')
+def a_program_of_the_former_file_is_not_taken_for_one_that_has_lost_its_lock(lab):
+    single_pair(lab), program(lab, 'a/x.db')('SELECT 1'), create('new.db', 7), os.rename('new.db', 'a/x.db'), shows('b/x.db', 7)
+    eventually(lambda: not os.path.exists('a/x.db-wal'))
+
+
+@case
+def a_new_daemon_does_not_share_the_wal_with_a_program_of_the_former_file(lab):
+    single_pair(lab), program(lab, 'a/x.db')('SELECT 1'), lab.stop('a'), create('new.db', 7), os.rename('new.db', 'a/x.db')
+    lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 7), eventually(lambda: not os.path.exists('a/x.db-wal'))
