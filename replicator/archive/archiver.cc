@@ -17,6 +17,7 @@ namespace {
 constexpr Nanos kPollBusy = 50ms;
 constexpr Nanos kPollIdle = 1s;
 constexpr Nanos kLogSyncPatience = 500ms;
+constexpr Nanos kLogSyncPoll = 10ms;
 constexpr Nanos kLogRetryFirst = 250ms;
 constexpr Nanos kLogRetryLast = 10s;
 constexpr const char* kDiskNoteFails =
@@ -218,19 +219,6 @@ void Archiver::run_log() {
     }
 }
 
-// After a power cut the primary goes on from its own log. Archived records that this log has lost
-// would become a branch. But the archive matters most if that disk fails, so the wait is short.
-void Archiver::await_durable(Lsn end) {
-    if (Lsn(control_->durable_lsn.load()) >= end) return;
-    control_->local_sync_asked.fetch_add(1);
-    control_.wake_engine(true);
-    for (const Instant give_up = boot_now() + kLogSyncPatience; boot_now() < give_up;) {
-        const uint32_t tick = control_->ack_tick.load();
-        if (Lsn(control_->durable_lsn.load()) >= end) return;
-        control_.wait_acks(tick, give_up - boot_now(), true, kLocalSyncBit);
-    }
-}
-
 Status Archiver::archive_log() {
     Log& log = options_.primary->log;
     // A replica that was promoted right after a sync has no record yet.
@@ -244,7 +232,9 @@ Status Archiver::archive_log() {
     for (const Lsn end = committed(); broken || after_->lsn < end; broken = false) {
         const bool writes = after_->lsn < end;
         if (writes) {
-            await_durable(end);
+            // If a power cut took archived records from this log, they would become a branch. The
+            // wait is short, because a failing log must not stop the archive.
+            control_.await_local_sync(end, kLogSyncPatience, kLogSyncPoll);
             TANIST_TRY(pause(Nanos(0)));
             // Files that the archive lacks now may come back, as from a former disk. The time keeps
             // them behind.

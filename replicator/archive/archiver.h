@@ -66,7 +66,6 @@ class Archiver {
 
     // -- archiver.cc: the log thread
     void run_log();
-    void await_durable(Lsn end);
     Status archive_log();
     static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
     static bool is_denied(const Result<bool>& read);

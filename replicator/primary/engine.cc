@@ -1,6 +1,7 @@
 #include "replicator/primary/engine.h"
 
 #include <algorithm>
+#include <atomic>
 
 #include "replicator/config/commit_settings.h"
 #include "replicator/group/packer/packer.h"
@@ -548,16 +549,9 @@ failover::LogState Engine::log_state() const {
 
 // The capture thread does the sync, because it alone writes the log.
 Status Engine::sync_log() {
-    const uint64_t end = state_->log->end().position.lsn.value;
-    const Instant give_up = boot_now() + kSyncPatience;
-    state_->control->local_sync_asked.fetch_add(1, std::memory_order_seq_cst);
-    for (;;) {
-        const uint32_t tick = state_->control->ack_tick.load();
-        if (state_->control->durable_lsn.load() >= end) return ok_status();
-        if (boot_now() >= give_up) return Error{Errc::busy, "the log's disk takes too long"};
-        state_->control.wake_engine(true);
-        state_->control.wait_acks(tick, kSyncPoll, true);
-    }
+    if (state_->control.await_local_sync(state_->log->end().position.lsn, kSyncPatience, kSyncPoll))
+        return ok_status();
+    return Error{Errc::busy, "the log's disk takes too long"};
 }
 
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }

@@ -231,6 +231,17 @@ void Control::bump_local_sync() const {
         futex_wake_bits(&block_->ack_tick, kLocalSyncBit);
 }
 
+bool Control::await_local_sync(Lsn lsn, Nanos patience, Nanos poll_every) const {
+    block_->local_sync_asked.fetch_add(1, std::memory_order_seq_cst);
+    for (const Instant give_up = boot_now() + patience;;) {
+        const uint32_t tick = block_->ack_tick.load();
+        if (Lsn(block_->durable_lsn.load()) >= lsn) return true;
+        if (boot_now() >= give_up) return false;
+        wake_engine(true);
+        wait_acks(tick, poll_every, true);
+    }
+}
+
 void Control::wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable, uint32_t bits) const {
     // A waiter killed here leaves the counts too high, as in wait_captured().
     const uint32_t eager = for_durable ? 0 : 1;

@@ -168,6 +168,9 @@ class Control {
     // Otherwise only those waiters matter that wait for more than durability.
     void bump_acks(bool durable) const;
     void bump_local_sync() const;  // the same, after durable_lsn has grown
+    // Asks the engine to sync its log. False: `lsn` is not durable after `patience`. The end of a
+    // sync may wake no waiter, so this function also polls.
+    bool await_local_sync(Lsn lsn, Nanos patience, Nanos poll_every) const;
     // Waits until something that confirms a commit may have changed, or until the timeout.
     // `bits`: kAckBit, and kLocalSyncBit if this node's log matters. 0: every event ends the wait.
     void wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable, uint32_t bits = 0) const;
