@@ -82,52 +82,47 @@ doctest::skip if_header_comes_first() {
 constexpr int kNotConfirmed = SQLITE_IOERR | (84 << 8);
 constexpr int kCommittedUnconfirmed = SQLITE_IOERR | (85 << 8);
 
-// As a VFS that encrypts does: it reads a frame's page number before it writes the page.
-sqlite3_vfs reading_vfs() {
-    static sqlite3_io_methods below, methods;
-    sqlite3_vfs vfs = *sqlite3_vfs_find("tanist");
-    vfs.zName = "reading";
-    vfs.xOpen = [](sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out) {
-        sqlite3_vfs* tanist = sqlite3_vfs_find("tanist");
-        const int rc = tanist->xOpen(tanist, name, file, flags, out);
-        if (rc != SQLITE_OK || (flags & SQLITE_OPEN_WAL) == 0) return rc;
-        methods = below = *std::exchange(file->pMethods, &methods);
-        methods.xWrite = [](sqlite3_file* wal, const void* in, int count, sqlite3_int64 at) {
-            uint32_t pgno = 0;
-            if (count >= 512) below.xRead(wal, &pgno, sizeof pgno, at - 24);
-            return count >= 512 && pgno == 0 ? SQLITE_CORRUPT : below.xWrite(wal, in, count, at);
-        };
-        return rc;
-    };
-    return vfs;
-}
+using Write = int (*)(sqlite3_file*, const void*, int, sqlite3_int64);
+sqlite3_io_methods wal_below;
 
-// Writes each frame as another SQLite does: the page first, as 3.55, or both parts in one call.
-const char* register_reordering_vfs(bool joins) {
-    static sqlite3_io_methods below, methods;
-    static std::string frame;
-    static bool is_joined;
+// Registers a VFS above "tanist" whose WAL has this xWrite, and returns its name.
+const char* vfs_above(Write write) {
+    static sqlite3_io_methods methods;
+    static Write wal_write;
     static sqlite3_vfs vfs = *sqlite3_vfs_find("tanist");
-    is_joined = joins;
-    vfs.zName = "reordering";
+    wal_write = write;
+    vfs.zName = "above";
     vfs.xOpen = [](sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out) {
         sqlite3_vfs* tanist = sqlite3_vfs_find("tanist");
         const int rc = tanist->xOpen(tanist, name, file, flags, out);
         if (rc != SQLITE_OK || (flags & SQLITE_OPEN_WAL) == 0) return rc;
-        methods = below = *std::exchange(file->pMethods, &methods);
-        methods.xWrite = [](sqlite3_file* wal, const void* in, int count, sqlite3_int64 at) {
-            if (at == 0) return below.xWrite(wal, in, count, at);
-            frame.resize(count == 24 ? 0 : 24);
-            frame.append(static_cast<const char*>(in), static_cast<size_t>(count));
-            if (count == 24) return SQLITE_OK;
-            if (!is_joined) below.xWrite(wal, in, count, at);
-            return below.xWrite(wal, frame.data(), is_joined ? 24 + count : 24, at - 24);
-        };
+        methods = wal_below = *std::exchange(file->pMethods, &methods);
+        methods.xWrite = wal_write;
         return rc;
     };
     REQUIRE(sqlite3_vfs_register(&vfs, 0) == SQLITE_OK);
     return vfs.zName;
 }
+
+// As a VFS that encrypts does: it reads a frame's page number before it writes the page.
+int write_after_reading(sqlite3_file* wal, const void* in, int count, sqlite3_int64 at) {
+    uint32_t pgno = 0;
+    if (count >= 512) wal_below.xRead(wal, &pgno, sizeof pgno, at - 24);
+    return count >= 512 && pgno == 0 ? SQLITE_CORRUPT : wal_below.xWrite(wal, in, count, at);
+}
+
+// Writes each frame as another SQLite does: the page first, as 3.55, or both parts in one call.
+template <bool kJoins>
+int write_reordered(sqlite3_file* wal, const void* in, int count, sqlite3_int64 at) {
+    static std::string frame;
+    if (at == 0) return wal_below.xWrite(wal, in, count, at);
+    frame.resize(count == 24 ? 0 : 24);
+    frame.append(static_cast<const char*>(in), static_cast<size_t>(count));
+    if (count == 24) return SQLITE_OK;
+    if (!kJoins) wal_below.xWrite(wal, in, count, at);
+    return wal_below.xWrite(wal, frame.data(), kJoins ? 24 + count : 24, at - 24);
+}
+constexpr Write kPageFirst = write_reordered<false>, kJoined = write_reordered<true>;
 
 // A replicated database with the table t(x), open through `vfs`.
 struct Replicated {
@@ -210,9 +205,7 @@ TEST_CASE("vfs stack: a frame's header and page are one write" * if_header_comes
 TEST_CASE("vfs stack: a VFS above reads the header that it has just written" *
           if_header_comes_first()) {
     tanist::testing::load_without_daemon();
-    static sqlite3_vfs reading = reading_vfs();
-    REQUIRE(sqlite3_vfs_register(&reading, 0) == SQLITE_OK);
-    CHECK(Replicated("reading").run("INSERT INTO t VALUES(1)") == SQLITE_OK);
+    CHECK(Replicated(vfs_above(write_after_reading)).run("INSERT INTO t VALUES(1)") == SQLITE_OK);
 }
 
 TEST_CASE("vfs stack: a commit that rewrites spilled frames can be recovered") {
@@ -229,8 +222,8 @@ TEST_CASE("vfs stack: a commit that rewrites spilled frames can be recovered") {
 TEST_CASE("vfs stack: a commit can be recovered in whichever way its frames are written" *
           if_header_comes_first()) {
     tanist::testing::load_without_daemon();
-    for (const bool joins : {false, true}) {
-        Replicated app(register_reordering_vfs(joins));
+    for (const Write write : {kPageFirst, kJoined}) {
+        Replicated app(vfs_above(write));
         REQUIRE(app.run("CREATE TABLE last(x)") == SQLITE_OK);
         CHECK(app.run_on_recovered("SELECT * FROM last") == SQLITE_OK);
     }
@@ -239,7 +232,7 @@ TEST_CASE("vfs stack: a commit can be recovered in whichever way its frames are 
 TEST_CASE("vfs stack: a commit is held back if its pages come before their headers" *
           if_header_comes_first()) {
     tanist::testing::load_without_daemon();
-    Replicated app(register_reordering_vfs(false));
+    Replicated app(vfs_above(kPageFirst));
     CHECK(app.commit_in_vain() == kNotConfirmed);
     CHECK(app.run_on_recovered("SELECT * FROM unconfirmed") == SQLITE_ERROR);
 }
@@ -247,14 +240,14 @@ TEST_CASE("vfs stack: a commit is held back if its pages come before their heade
 TEST_CASE("vfs stack: a commit that could not be held back still waits for its rule" *
           if_header_comes_first()) {
     tanist::testing::load_without_daemon();
-    CHECK(Replicated(register_reordering_vfs(true)).commit_in_vain() == kCommittedUnconfirmed);
+    CHECK(Replicated(vfs_above(kJoined)).commit_in_vain() == kCommittedUnconfirmed);
 }
 
 TEST_CASE("vfs stack: a fence stops a transaction in whichever way its frames are written" *
           if_header_comes_first()) {
     tanist::testing::load_without_daemon();
-    for (const bool joins : {false, true}) {
-        Replicated app(register_reordering_vfs(joins));
+    for (const Write write : {kPageFirst, kJoined}) {
+        Replicated app(vfs_above(write));
         REQUIRE(app.run("BEGIN; INSERT INTO t VALUES(1)") == SQLITE_OK);
         app.take_role(Role::fenced);
         CHECK(app.run("COMMIT") == SQLITE_IOERR);
