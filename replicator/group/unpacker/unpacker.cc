@@ -185,7 +185,12 @@ Status Unpacker::hand_over() {
         return Error{Errc::io, layout_.ledger() + " cannot be written; repair that disk"};
     }
     // With an older ledger, a boot would report a loss for each file that has changed since.
-    static_cast<void>(sync_file_and_name(layout_.ledger()));
+    if (const Status synced = sync_file_and_name(layout_.ledger());
+        !synced && !ledger_.files().empty()) {
+        note(NoteLevel::warning,
+             "the ledger is not durable, so a power cut may report false losses",
+             {{"reason", synced.error().message}});
+    }
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
     const NameSet directories = TANIST_TRY(identify_directories(layout_, watch_->patterns()));
