@@ -209,7 +209,7 @@ class CommitWait {
     bool header_held_ = false;  // `header_` waits for its page
     std::array<uint8_t, 24> header_{};
     int64_t header_at_ = 0;             // 0: this transaction has no frame yet
-    Written last_write_;                // unless that was a frame's header, or the page after one
+    Written last_write_;                // empty after a header, and after a held header's page
     std::optional<WalMoment> new_wal_;  // salts of a WAL that this transaction began
     uint32_t word_ = 0;                 // slot word of the posted attempt; 0: none
     Lsn lsn_;                           // of the granted commit

@@ -49,7 +49,7 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     if (bytes.size() == kWalHeaderBytes && offset == 0)
         new_wal_ = WalMoment{.salt1 = load_be32(&bytes[16]), .salt2 = load_be32(&bytes[20])};
     if (bytes.size() != kWalFrameHeaderBytes) {
-        // What is neither a header nor a page may contain the header of the last frame.
+        // A write of any other size than a page's may contain the header of the last frame.
         const bool may_be_last = !std::has_single_bit(bytes.size()) && !(writing_ && ended_);
         int rc = may_be_last ? may_end(file) : SQLITE_OK;
         if (rc == SQLITE_OK) rc = write_real(real, bytes, offset);
@@ -71,15 +71,15 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     return decide(file, real, static_cast<uint32_t>(before.bytes));
 }
 
-// A frame that this transaction has had before is the exception. An older SQLite may overwrite its
-// page, run ROLLBACK TO, and then begin that frame anew with the header.
+// True if `write` was the page of the frame at `header_at`. Before 3.55, a repeated frame does not
+// count: SQLite may overwrite its page, run ROLLBACK TO, and then begin that frame with the header.
 bool CommitWait::is_page_of(const Written& write, int64_t header_at) const {
     return write.at == header_at + int64_t{kWalFrameHeaderBytes} &&
            (header_at > header_at_ || sqlite3_libversion_number() >= kPageFirstSince);
 }
 
-// A later SQLite may write a frame in yet another way. Its commit is visible by now, so it must be
-// complete. If it was not held back, it waits as a pipelined one does.
+// A later SQLite may write a frame in yet another way. The commit is visible by now, so the WAL
+// needs its header. If the commit was not held back, it waits as a pipelined one does.
 void CommitWait::complete_unknown_writes(DatabaseFile& file) {
     if (withholds_) policy_.mode = CommitMode::pipelined;
     if (!header_held_ || file.wal == nullptr) return;

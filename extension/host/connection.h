@@ -32,8 +32,8 @@ bool runs_only_queries(sqlite3* db);
 // ended.
 void end_stale_snapshots(sqlite3* db, int rc) noexcept;
 
-// True if this process's SQLite can encrypt: SQLCipher, or SQLite3 Multiple Ciphers. The latter
-// leaves the WAL in plain text if another VFS lies above its own.
+// True if this process's SQLite can encrypt: SQLCipher, or SQLite3 Multiple Ciphers.
+// If another VFS lies above its own, Multiple Ciphers leaves the WAL in plain text.
 bool has_codec();
 inline constexpr const char* kNoKey =
     "an encrypted database cannot be replicated; set no key, and use an encrypted file system";

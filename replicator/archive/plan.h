@@ -32,7 +32,7 @@ struct RecordMark {
     bool is_epoch = false;  // known only if the record was read
 };
 
-// The last record that is no EPOCH. If a gap follows the timeline, it begins there: after a boot,
+// The last record that is no EPOCH. A following gap begins at this record, because after a boot
 // an engine writes its EPOCH before it notices a change. A file that cannot be read counts by its
 // name.
 RecordMark last_change(const HistoryFolder& history, const Timeline& timeline);

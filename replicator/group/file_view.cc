@@ -20,8 +20,8 @@ constexpr ByteRange kSharedLock{0x40000002, 510};
 constexpr ByteRange kBackfillLock{123, 1};  // READ(0)
 constexpr ByteRange kRestartLock{127, 1};   // READ(4)
 constexpr ByteRange kWriteLock{120, 1};
-constexpr ByteRange kConnectedLock{128, 1};
 constexpr ByteRange kCheckpointLock{121, 1};
+constexpr ByteRange kConnectedLock{128, 1};
 // SQLite locks these eight bytes, and never reads or writes them (sqlite.org/walformat.html). The
 // first connection truncates the file, which clears them.
 constexpr size_t kIndexIdAt = 120;

@@ -128,7 +128,7 @@ class CaptureLoop {
     Result<bool> remove_wal();
     void doubt_index_if_replaced(const FileStat& file);
     void lock_while_attached();
-    bool others_are_connected() const;
+    bool others_use_index() const;
     bool has_connections();
     void find_stale_wal_at_rest();
     void end_restore_notice();

@@ -142,7 +142,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
     return ok_status();
 }
 
-// A program that has the former file open shares the wal-index, until a rest deletes that.
+// A program that has the former file open shares the wal-index, until a rest deletes the index.
 void CaptureLoop::doubt_index_if_replaced(const FileStat& file) {
     const uint64_t seen = control_->primary_file.inode.load();
     index_may_be_of_former_file_ |= seen != 0 && seen != file.inode;
@@ -247,13 +247,12 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
 // A group's pack is open in this process, where no lock shows it.
 bool CaptureLoop::is_in_use() {
     return options_.layout.is_group() || file_lock_.others() || !control_.nobody_present() ||
-           others_are_connected();
+           others_use_index();
 }
 
-// A program may have lost its lock on the file, and still have that on the wal-index. Up to SQLite
-// 3.55.0, one thread's close can drop the lock that another thread has just taken (unixClose).
-bool CaptureLoop::others_are_connected() const {
-    if (file_lock_.others()) return true;
+// A program may lose its lock on the file, and keep its lock on the wal-index. Up to SQLite 3.55.0,
+// one thread's close can drop the lock that another thread has just taken (unixClose).
+bool CaptureLoop::others_use_index() const {
     if (index_may_be_of_former_file_) return false;
     const bool is_index_of_file = capturer_ ? wal_is_ours() : !moved_lock_.is_open();
     return is_index_of_file && is_index_used_by_others(options_.layout.db);
@@ -261,7 +260,7 @@ bool CaptureLoop::others_are_connected() const {
 
 // Unlike is_in_use(), this leaves out a program that waits for the engine in its open or close.
 bool CaptureLoop::has_connections() {
-    return options_.in_application ? is_in_use() : others_are_connected();
+    return options_.in_application ? is_in_use() : file_lock_.others() || others_use_index();
 }
 
 // While no program has the database open, any change of the file counts as a replacement. So the

@@ -85,7 +85,7 @@ uint64_t present_mount(const std::string& directory) {
     return one && other && one->device != other->device ? own ^ (mount_of(outer) << 32) : own;
 }
 
-// What `mounted` has of this boot, and what it should have now. A process that cannot
+// Returns the recorded mounts of this boot, and the present ones. A process that cannot
 // tell the mount believes the file.
 std::pair<Mounts, Mounts> read_mounts(const std::string& directory) {
     const Result<Bytes> bytes = read_if_there(mounts_path(directory), kMountsBytesMax);

@@ -467,7 +467,7 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
         if (is_gap) break;
     }
     if (!newest) return OwnPlace{};
-    // A program without the extension notes no salts. Then the pages beneath its WAL tell.
+    // A program without the extension notes no salts. The file's own pages decide then.
     const bool can_tell = !met && newest->kind == RecordKind::commit && may_follow(*newest, wal) &&
                           !TANIST_TRY(may_be_stale(log, *newest, wal));
     return OwnPlace{can_tell && TANIST_TRY(shows(*newest)) ? Kind::covered : Kind::unknown, {}};
