@@ -28,7 +28,8 @@ def a_switchover_prefers_a_ready_replica_to_one_that_has_just_restarted(lab):
     three_nodes(lab), insert(lab.waiting(A, 'applied:2'), 1), (first := lab.must('switchover', A, '--dry-run')['to'])
     with lab.hanging_thread('a', 'ship'):
         lab.stop(first), start(lab, first), eventually(lambda: lab.must('status', first + '/x.db').get('data') == 'whole')
-        assert lab.must('switchover', A, '--dry-run')['to'] != first
+        # If the other replica has probed `first` while it was down, neither is ready until the next probe.
+        assert eventually(lambda: lab.tanist('switchover', A, '--dry-run').get('to')) != first
 
 
 @case
