@@ -1,5 +1,8 @@
 #include "replicator/sqlite/integrity.h"
 
+#include <algorithm>
+#include <sstream>
+
 #include "replicator/os/layout.h"
 #include "replicator/sqlite/sqlite_query.h"
 
@@ -7,6 +10,7 @@ namespace tanist {
 namespace {
 
 constexpr int kBusyTimeoutMs = 10'000;
+constexpr size_t kDamageLinesMax = 6;
 
 bool means_damage(int code) {
     return (code & 0xff) == SQLITE_CORRUPT || (code & 0xff) == SQLITE_NOTADB;
@@ -46,16 +50,54 @@ Result<Integrity> check_known_tables(const SqliteApi& api, sqlite3* db, const st
                                   "); run PRAGMA integrity_check in the application"};
 }
 
+// Indexes whose entries SQLite computes anew in a check: name, and 1 for a partial one.
+constexpr const char* kComputedIndexes = R"(
+    SELECT i.name, i.partial FROM sqlite_master t, pragma_index_list(t.name) i
+    WHERE t.type = 'table' AND t.rootpage > 0 AND (i.partial OR EXISTS (
+        SELECT 1 FROM pragma_index_xinfo(i.name) c WHERE c.key AND (c.cid = -2 OR
+            c.cid IN (SELECT cid FROM pragma_table_xinfo(t.name) WHERE hidden = 2)))))";
+
+// Versions differ in round() and in the text of a real number. So a finding proves no damage if
+// SQLite has compared stored values with those that it computes.
+bool is_of_computed_value(const std::string& finding, const QueryResult& computed_indexes) {
+    for (const char* of_full_text : {"fts5: checksum mismatch", "malformed inverted index",
+                                     "unable to validate the inverted index"}) {
+        if (finding.starts_with(of_full_text)) return true;
+    }
+    return std::ranges::any_of(computed_indexes.rows, [&](const auto& index) {
+        return finding.ends_with(" missing from index " + index[0]) ||
+               finding.starts_with("index " + index[0] + " stores an imprecise") ||
+               (index[1] == "1" && finding == "wrong # of entries in index " + index[0]);
+    });
+}
+
+Integrity sort_findings(const QueryResult& findings, const QueryResult& computed_indexes) {
+    std::string damage;
+    size_t lines = 0;
+    for (const auto& row : findings.rows) {
+        if (is_of_computed_value(row[0], computed_indexes)) continue;
+        std::istringstream text(row[0]);
+        for (std::string line; lines < kDamageLinesMax && std::getline(text, line); ++lines)
+            damage += (damage.empty() ? "" : "\n") + line;
+    }
+    if (!damage.empty()) return {.damage = damage};
+    return {.unchecked = "an index may be damaged, or Tanist's SQLite computes other values (" +
+                         findings.first() + "); run PRAGMA integrity_check in the application"};
+}
+
 Result<Integrity> run_check(const SqliteApi& api, sqlite3* db, const std::string& path) {
     const LoadedSchema schema = load_schema(api, db, path);
     if (means_damage(schema.rc)) return Integrity{.damage = schema.complaint};
     if (schema.rc != SQLITE_OK) return Error{Errc::io, schema.complaint};
     if (!schema.complaint.empty()) return check_known_tables(api, db, schema.complaint);
-    const QueryResult checked = query(api, db, "PRAGMA integrity_check(5)");
+    // Findings that prove nothing count against the limit, too.
+    const QueryResult checked = query(api, db, "PRAGMA integrity_check(100000)");
     const std::string sqlite_says = api.errmsg(db);
-    std::string found;
-    for (const auto& row : checked.rows) found += (found.empty() ? "" : "\n") + row[0];
-    if (!found.empty()) return Integrity{.damage = found == "ok" ? "" : found};
+    if (checked.first() == "ok") return Integrity{};
+    if (!checked.rows.empty()) {
+        const Integrity found = sort_findings(checked, query(api, db, kComputedIndexes, 2));
+        if (!found.damage.empty() || !means_damage(checked.rc)) return found;
+    }
     if (means_damage(checked.rc)) return Integrity{.damage = sqlite_says};
     if (checked.rc == SQLITE_ERROR) return check_known_tables(api, db, sqlite_says);
     return Error{Errc::io, sqlite_says};

@@ -1,7 +1,8 @@
 // SQLite's own checks of a database.
 //
 // The application may have a newer SQLite, or its own collations and functions. So a definition
-// that this SQLite does not understand is no proof of damage.
+// that this SQLite does not understand is no proof of damage. Nor is a value that it computes
+// otherwise.
 #pragma once
 
 #include <string>

@@ -123,3 +123,19 @@ def an_unknown_schema_is_closed_cleanly_without_an_engine(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_DAEMON='/missing'):
         application(lab, f"(db := sqlite3.connect('{A}')).execute('PRAGMA user_version=1'), db.close()")
     assert 'not closed cleanly' not in open(A + '-tanist/engine.log').read() and not os.path.exists(A + '-wal')
+
+
+ROWS = 'CREATE TABLE u(v); INSERT INTO u VALUES(1), (2), (3), (4), (5), (6), (7);'
+# Another version of SQLite has computed other values: the definition changes under the stored entries.
+COMPUTED = [(ROWS + 'CREATE INDEX o ON u(v + 1)', 'CREATE INDEX o ON u(v + 2)'),
+            (ROWS + 'CREATE INDEX o ON u(v) WHERE v > 1', 'CREATE INDEX o ON u(v) WHERE v > 2'),
+            ('CREATE TABLE o(v, w AS (v + 1) UNIQUE); INSERT INTO o VALUES(1)', 'CREATE TABLE o(v, w AS (v + 2) UNIQUE)')]
+
+
+@case
+def other_computed_values_prevent_no_backup_and_hide_no_damage(lab):
+    for number, kind in enumerate(COMPUTED):
+        create(path := f'{number}.db', 1), run(path, 'CREATE TABLE p(a, b); CREATE INDEX plain ON p(a); INSERT INTO p VALUES(1, 2)'), plant(path, *kind)
+        assert 'computes other values' in lab.must('backup', path, path + '.copy')['warning'], kind
+        run(path, "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = 'CREATE INDEX plain ON p(b)' WHERE name = 'plain'")
+        assert 'missing from index plain' in lab.tanist('backup', path, 'damaged')['error']['message'], kind
