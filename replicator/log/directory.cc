@@ -212,7 +212,7 @@ class Finder {
 
     const std::string& directory_;
     const std::shared_ptr<const LogCipher>& cipher_;
-    const BootId boot_ = boot_id_of(directory_of(directory_));
+    const BootId boot_ = boot_id_of_log(directory_);
     GroupId group_;
     const bool check_payloads_;
     const RecordVisit& visit_;
@@ -220,6 +220,11 @@ class Finder {
 };
 
 }  // namespace
+
+BootId boot_id_of_log(const std::string& directory) {
+    const std::string log = directory.ends_with(kNextLog) ? directory_of(directory) : directory;
+    return boot_id_of(directory_of(log));
+}
 
 Result<FoundLog> find_log(const std::string& directory,
                           const std::shared_ptr<const LogCipher>& cipher, GroupId group,

@@ -44,6 +44,9 @@ struct FoundLog {
     std::string torn_reason;
 };
 
+// The id that the marks of this log get: boot_id_of() its node.
+BootId boot_id_of_log(const std::string& directory);
+
 // not_found: no directory or no segment. Other errors as for Log::open(). A zero group accepts any
 // group.
 Result<FoundLog> find_log(const std::string& directory,

@@ -30,6 +30,8 @@ namespace tanist {
 // The time for one retain() on a thread that commits wait for.
 inline constexpr Nanos kRetainLongest = std::chrono::milliseconds(30);
 
+constexpr const char* kNextLog = "/next";  // the log of a sync, within the node's log
+
 struct LogOptions {
     uint64_t segment_bytes = limits::kSegmentBytes;
     uint64_t bytes_max = limits::kLogBytesMax;  // bound of retention

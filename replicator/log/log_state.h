@@ -14,7 +14,6 @@
 #include "replicator/log/record_form.h"
 #include "replicator/log/stored_delta.h"
 #include "replicator/os/file.h"
-#include "replicator/os/mount/mount.h"
 
 namespace tanist {
 
@@ -40,10 +39,7 @@ struct LiveSegment {
 
 struct Log::State {
     State(std::string where, GroupId of, const LogOptions& how)
-        : directory(std::move(where)),
-          options(how),
-          group(of),
-          boot(boot_id_of(directory_of(directory))) {}
+        : directory(std::move(where)), options(how), group(of), boot(boot_id_of_log(directory)) {}
 
     std::string directory;
     LogOptions options;

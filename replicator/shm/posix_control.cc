@@ -128,12 +128,13 @@ void make_block(Control& control, const Id128<struct BootTag>& boot) {
 // the mounts apart. Unless an engine is among them, the next engine must still do a boot's work.
 Status follow_mount(Control& control, const File& file, bool make) {
     const std::string directory = directory_of(file.path());
-    const Mount mount = find_mount(directory);
+    const Result<Mount> found = find_mount(directory);
+    const Mount mount = TANIST_TRY(make || found ? found : Mount::recorded);
     if (make && mount == Mount::unrecorded) record_mount(directory);
     if (mount != Mount::repeated) return ok_status();
     // Without the lock, two callers of nobody_present() would take each other for users.
     const MakerLock lock = TANIST_TRY(MakerLock::take(file));
-    if (find_mount(directory) != Mount::repeated) return ok_status();
+    if (TANIST_TRY(find_mount(directory)) != Mount::repeated) return ok_status();
     if (!has_other_users(file)) {
         if (!make) return Error{Errc::not_found, file.path() + " is of an earlier mount"};
         if (control.nobody_present()) make_block(control, boot_id());

@@ -22,7 +22,7 @@ class SyncLogFiles {
     // `log` is the directory of the database's log, `base` the directory of the sync.
     SyncLogFiles(std::string log, std::string base)
         : log_(std::move(log)), base_(std::move(base)) {}
-    std::string path() const { return log_ + "/next"; }
+    std::string path() const { return log_ + kNextLog; }
     // Creates an empty log and removes any earlier one in its place.
     Result<std::unique_ptr<Log>> begin(GroupId group, const LogPoint& from,
                                        const LogOptions& options) const;

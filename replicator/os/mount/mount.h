@@ -11,11 +11,12 @@
 namespace tanist {
 
 // The id for everything that this node believes without an fsync. It is boot_id() during the first
-// mount of a boot. `directory`: the node's.
+// mount of a boot. `directory`: the node's. If a read fails, the id is a new one, so nothing is
+// believed.
 BootId boot_id_of(const std::string& directory);
 
 enum class Mount { recorded, unrecorded, repeated };  // repeated: another one is recorded
-Mount find_mount(const std::string& directory);
+Result<Mount> find_mount(const std::string& directory);
 // Durable. After a failure the next mount may go unnoticed.
 void record_mount(const std::string& directory);
 
