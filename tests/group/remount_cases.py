@@ -76,3 +76,61 @@ def a_remount_of_the_databases_disk_alone_takes_no_confirmed_commit(lab):
     lab.must('init', DB), start_replica(lab, 'b'), lab.add(DB, 'b'), start(lab, 'a'), shows(B)
     program = Program(lab, "PRAGMA tanist_ack='durable:1'; INSERT INTO ballast VALUES(1)")
     sync('-f', 'a'), program('PRAGMA synchronous=NORMAL;' + TWENTY), lab.remount('a'), start(lab, 'a'), shows(DB, *range(20))
+
+
+def visit_other_machines(lab, node, visit, machines=1):
+    """The volume is detached by force, and at last returns to its machine, which has not booted."""
+    home = open(node + '.boot').read()
+    for _ in range(machines):
+        lab.cut_power(node), visit()
+    lab.cut_power(node), pathlib.Path(node + '.boot').write_text(home)
+
+
+@case
+def a_volume_that_has_visited_other_machines_loses_no_confirmed_commit(lab):
+    set_up(lab), Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL;' + TWENTY), shows(B, *range(20))
+    visit_other_machines(lab, 'a', lambda: Program(lab, 'SELECT * FROM t'), 3), start(lab, 'a'), shows(DB, *range(20))
+
+
+@case
+def a_replica_that_has_failed_to_start_on_another_machine_repairs_its_files(lab):
+    lab.own_machine('b'), create('a/x.db', 1), lab.cluster(), sync('-f', 'b')
+    insert(lab.waiting('a/x.db', 'applied:1'), 2), lab.stop('b'), sync('b/.group-tanist/ledger')
+    daemon = [lab.build + '/tanistd', '--db', 'b/', '--listen', 'tcp://192.0.2.1:7401']
+    visit_other_machines(lab, 'b', lambda: lab.spawn_on('b', daemon, 'b.log').wait(PATIENCE)), lab.start('b'), become_equal('a', 'b')
+
+
+@case
+def a_remount_is_noticed_after_many_boots(lab):
+    set_up(lab)
+    for _ in range(14):
+        lab.cut_power('a'), start(lab, 'a')
+    Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL;' + TWENTY)
+    lab.remount('a'), start(lab, 'a'), shows(DB, *range(20))
+
+
+@case
+def a_record_of_mounts_that_cannot_be_trusted_prevents_the_start(lab):
+    lose_twenty(lab), os.chmod(DB + '-tanist/mounted', 0o666)
+    assert lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log').wait(PATIENCE) and '/mounted' in open('a.log').read()
+    os.chmod(DB + '-tanist/mounted', 0o600), start(lab, 'a'), shows(DB, *range(20))
+
+
+for number in 3, 4:
+    def a_failed_open_hides_no_remount(lab, number=number):
+        lose_twenty(lab), os.symlink(f'{number} open:*/mounted', 'fails')
+        with lab.failing_disk(CALL_FAILS='fails'):
+            daemon = lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log')
+        daemon.stdout.readline(), daemon.terminate(), daemon.wait(), start(lab, 'a'), shows(DB, *range(20))
+    a_failed_open_hides_no_remount.__name__ += f'_{number}'
+    case(a_failed_open_hides_no_remount)
+
+
+@case
+def a_full_disk_puts_off_the_replay_of_asynchronous_commits(lab):
+    set_up(lab, ack='async'), Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL; INSERT INTO ballast VALUES(randomblob(500000));' + TWENTY)
+    shows(B, *range(20)), eventually(lambda: (log := lab.must('status', DB)['log'])['durable'] == log['end']), lab.remount('a')
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - 100_000), sync('-f', 'a')
+        lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log'), eventually(lambda: 'full' in open('a.log').read())
+    eventually(lambda: open('a.log').read().count('engine runs') == 2), shows(DB, *range(20))

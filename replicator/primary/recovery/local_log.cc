@@ -523,8 +523,11 @@ Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Lo
     const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
     Result<Replayed> replayed = replay(api, layout, log, begun);
     if (replayed) return replayed;
+    // The start would log a gap, and the replicas would give up what a later try can replay.
+    Error error = std::move(replayed).error();
+    if (error.code == Errc::no_space || (may_be_transient(error) && !error.is_bad_read))
+        return error;
     if (path_exists(layout.waited())) {
-        Error error = std::move(replayed).error();
         if (error.code == Errc::corrupt) {
             error.message +=
                 "; it may lack commits that replicas confirmed, so let a replica take over, or to "
@@ -534,7 +537,7 @@ Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Lo
         return error;
     }
     note(NoteLevel::warning, "the database was not compared with its log",
-         {{"database", layout.db}, {"reason", replayed.error().message}});
+         {{"database", layout.db}, {"reason", error.message}});
     return Replayed();
 }
 
