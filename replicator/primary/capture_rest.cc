@@ -143,9 +143,12 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
 }
 
 // A program that has the former file open shares the wal-index, until a rest deletes the index.
+// A new engine cannot see the locks on that file. It sees a user of the index that has none here.
 void CaptureLoop::doubt_index_if_replaced(const FileStat& file) {
     const uint64_t seen = control_->primary_file.inode.load();
-    index_may_be_of_former_file_ |= seen != 0 && seen != file.inode;
+    if (seen == 0 || seen == file.inode || !is_index_used_by_others(options_.layout.db)) return;
+    index_may_be_of_former_file_ |=
+        !file_lock_.others() || (moved_lock_.is_open() && moved_lock_.others());
 }
 
 // If the application closes any descriptor of the file, it drops the locks of these connections.

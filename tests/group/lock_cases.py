@@ -174,12 +174,15 @@ def single_pair(lab):
     eventually(lambda: not os.path.exists('a/x.db-wal'))
 
 
-@case
-def the_engine_keeps_the_wal_of_a_program_that_has_lost_its_lock(lab):
-    single_pair(lab), (execute := program(lab, 'a/x.db'))('INSERT INTO t VALUES(2); lose')
+def keeps_the_wal(execute):
     until = time.monotonic() + 2  # the engine would rest after 0.3 s
     eventually(lambda: time.monotonic() > until or not os.path.exists('a/x.db-wal'))
-    execute('INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
+    execute('INSERT INTO t VALUES(3)'), shows('b/x.db', *execute('SELECT 1'))
+
+
+@case
+def the_engine_keeps_the_wal_of_a_program_that_has_lost_its_lock(lab):
+    single_pair(lab), (execute := program(lab, 'a/x.db'))('INSERT INTO t VALUES(2); lose'), keeps_the_wal(execute)
 
 
 @case
@@ -222,3 +225,15 @@ def a_program_of_the_former_file_is_not_taken_for_one_that_has_lost_its_lock(lab
 def a_new_daemon_does_not_share_the_wal_with_a_program_of_the_former_file(lab):
     single_pair(lab), program(lab, 'a/x.db')('SELECT 1'), lab.stop('a'), create('new.db', 7), os.rename('new.db', 'a/x.db')
     lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 7), eventually(lambda: not os.path.exists('a/x.db-wal'))
+
+
+@case
+def a_restore_does_not_end_the_care_for_a_program_that_loses_its_lock(lab):
+    single_pair(lab), create('new.db', 7), os.rename('new.db', 'a/x.db')
+    (execute := program(lab, 'a/x.db'))('SELECT 1'), shows('b/x.db', 7), execute('INSERT INTO t VALUES(2); lose'), keeps_the_wal(execute)
+
+
+@case
+def a_restore_without_a_daemon_does_not_end_that_care_either(lab):
+    single_pair(lab), lab.stop('a'), create('new.db', 7), os.rename('new.db', 'a/x.db'), (execute := program(lab, 'a/x.db'))('SELECT 1')
+    lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 7), execute('INSERT INTO t VALUES(2); lose'), keeps_the_wal(execute)
