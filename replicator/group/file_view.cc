@@ -209,7 +209,7 @@ Status FileView::read_file_state(LockKind users) {
         // A recovery would take the part that has arrived for the whole.
         const bool is_short = uint64_t{load_be32(&header[28])} * page_bytes_ > place_.stamp.bytes;
         if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
-            (is_short && is_open_for_writing(file_.fd())))
+            (is_short && is_open_for_writing(file_.fd())) || may_be_half_restored(file_.fd()))
             return refused(path_ +
                            " is still being copied here, or a program writes it without SQLite's "
                            "-shm, as through a FUSE mount");

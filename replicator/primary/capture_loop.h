@@ -128,6 +128,10 @@ class CaptureLoop {
     Result<bool> remove_wal();
     void doubt_index_if_replaced(const FileStat& file);
     void lock_while_attached();
+    // After a restored file, its -wal was copied over the empty one. Requires: attached.
+    bool has_copied_wal() const {
+        return is_unused_since_attach_ && capturer_->has_unindexed_wal();
+    }
     bool others_use_index() const;
     bool has_connections();
     void find_stale_wal_at_rest();
@@ -194,6 +198,7 @@ class CaptureLoop {
     SharedLock file_lock_;                // on the file at the path
     SharedLock moved_lock_;               // on the file that was there before
     bool index_may_be_of_former_file_ = false;
+    bool is_unused_since_attach_ = false;
     SharedLock attached_lock_;  // see lock_while_attached()
     File wal_;                  // the captured WAL; open, so that its inode is not reused
     FileStat left_stat_;        // the database file as the engine left it

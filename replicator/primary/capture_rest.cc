@@ -130,6 +130,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
     checkpoints_->checkpoint_at_close(true);
     if (options_.in_application) lock_while_attached();
     file_lock_.release();
+    is_unused_since_attach_ = !options_.in_application && !is_in_use();
     left_at_ns_ = 0;
     alone_since_ = {};
     watch_.arm_for_any_access(db);
@@ -219,6 +220,7 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     };
     if (keeps_open_.load() || needs_engine()) {
         alone_since_ = {};
+        is_unused_since_attach_ &= !is_in_use();
         return Use::others;
     }
     if (alone_since_.ns == 0) alone_since_ = now;
@@ -533,6 +535,9 @@ bool CaptureLoop::has_settled(const FileStat& found) {
     file_lock_.release();
     if (is_empty(found)) return false;  // no database is begun yet
     if (!is_unchanged_lately(found) || is_open_for_writing(file_lock_.fd())) return false;
+    // The rest of the copy would overwrite what the WAL has written back.
+    if (!is_missing_or_empty(options_.layout.db + "-wal") && may_be_half_restored(file_lock_.fd()))
+        return false;
     changed_at_ = {};
     return true;
 }
@@ -561,8 +566,8 @@ void CaptureLoop::leave_moved_file() {
     const bool is_pack = options_.layout.is_group();
     // Our wal-index lacks the commits of later programs. The lock keeps the close from using it.
     const bool has_former_index = !is_other && !is_pack && !keeps_open_.load() &&
-                                  capturer_->has_former_index() && wal_is_ours() &&
-                                  !has_connections() && file_lock_.take();
+                                  (capturer_->has_former_index() || has_copied_wal()) &&
+                                  wal_is_ours() && !has_connections() && file_lock_.take();
     const bool is_same = !is_other && !has_former_index && capturer_->is_file_unchanged();
     if (is_same && wal_is_ours()) return;
     const bool is_used = has_connections();

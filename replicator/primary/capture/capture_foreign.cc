@@ -19,6 +19,15 @@ bool Capturer::has_former_index() const {
     return is_other_file(state_->handle.path() + "-shm", state_->index_inode);
 }
 
+bool Capturer::has_unindexed_wal() const {
+    const std::optional<WalIndexHeader> now = read_wal_index_header(state_->index);
+    std::array<uint8_t, kWalHeaderBytes> bytes{};
+    if (!now || now->max_frame != 0 || !state_->handle.read_wal(0, bytes)) return false;
+    const Result<WalHeader> header = decode_wal_header(bytes);
+    // After a restart the file keeps the old header until the next commit.
+    return header && header->salt != now->salt && header->salt.salt1 + 1 != now->salt.salt1;
+}
+
 // While the WAL file is unchanged, this costs one look at its modification time.
 Status Capturer::State::poll_foreign_commits(Instant now) {
     if (now < foreign_poll_not_before) return say_foreign();
