@@ -96,6 +96,8 @@ class DirectoryWatch {
                 std::vector<std::string>& names);
     // False: changes were lost, so list the directories again.
     bool take(std::vector<Change>& changes);
+    // False: a parent of a listed directory was replaced, which no event reports. List them again.
+    bool is_in_place() const;
     // Asks the file system only if listing and events do not exclude it. If the answer is false and
     // out of date, a later take() has this name, or fails.
     bool has_wal(const std::string& name) const;
@@ -106,8 +108,8 @@ class DirectoryWatch {
     const bool commits_;
     int fd_;
     std::map<int, std::string> watched_;
-    NameSet journals_;  // the WALs and journals that existed at the last event
-    NameSet listed_;    // the directories whose last list() has succeeded
+    NameSet journals_;                      // the WALs and journals that existed at the last event
+    std::map<std::string, FileId> listed_;  // the directories whose last list() has succeeded
 };
 
 }  // namespace tanist

@@ -223,6 +223,7 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
     path.pop_back();
     listed_.erase(directory);
     TANIST_TRY(check_group_directory(path));
+    const FileStat listed = TANIST_TRY(stat_if_there(path));
     if (fd_ < 0) fd_ = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     const uint32_t events = IN_CREATE | IN_DELETE | IN_MOVE | IN_CLOSE_WRITE | IN_ATTRIB |
                             IN_MOVE_SELF | (commits_ ? IN_MODIFY : 0);
@@ -242,7 +243,7 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
         if (patterns_.match(name)) names.push_back(std::move(name));
     }
     if (watch >= 0) {
-        listed_.insert(directory);
+        listed_[directory] = listed.id();
         return ok_status();
     }
     return Error{Errc::io, path +
@@ -281,6 +282,14 @@ bool DirectoryWatch::take(std::vector<Change>& changes) {
     if (!complete)
         std::erase_if(journals_, [&](const auto& one) { return !path_exists(root_ + "/" + one); });
     return complete;
+}
+
+bool DirectoryWatch::is_in_place() const {
+    return std::ranges::all_of(listed_, [&](const auto& one) {
+        if (std::ranges::count(one.first, '/') < 2) return true;  // its own move is reported
+        const Result<FileStat> found = stat_path(root_ + "/" + one.first);
+        return found && found->id() == one.second;
+    });
 }
 
 bool DirectoryWatch::has_wal(const std::string& name) const {

@@ -212,3 +212,13 @@ def the_log_names_a_chmod_as_the_cause_of_its_sync(lab):
     create(A), set_up(lab), lab.must('pause', A), lab.stop('a'), (before := os.stat(A).st_ctime_ns)
     eventually(lambda: os.chmod(A, 0o600) or os.stat(A).st_ctime_ns != before), start(lab, 'a')
     assert 'as after chmod, chown or ln' in open('a.log').read()
+
+
+@case
+def a_replica_notices_that_a_parent_directory_was_put_back(lab):
+    os.makedirs('a/p/q'), create('a/p/q/x.db', 1), lab.must('init', 'a', '--pattern', 'p/q/*.db'), lab.cluster(), shows('b/p/q/x.db', 1)
+    subprocess.run('cp -a b/p snapshot', shell=True), insert(lab.waiting('a/p/q/x.db', 'applied:1'), 2)
+    eventually(lambda: not os.path.exists('b/p/q/x.db-wal')), time.sleep(3)  # a file that was just written is checked again anyway
+    os.rename('b/p', 'former'), os.rename('snapshot', 'b/p')
+    is_repaired = lambda: shutil.copy('b/p/q/x.db', 'seen.db') and values('seen.db') == [1, 2]  # a reader's close would be an event
+    eventually(is_repaired, 'the file is repaired before the next scan', 30)

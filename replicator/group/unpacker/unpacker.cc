@@ -384,7 +384,8 @@ Status Unpacker::find_changes() {
         return scan(false);
     }
     std::vector<DirectoryWatch::Change> local;
-    const bool is_complete = watch_->take(local);
+    const bool is_complete =
+        watch_->take(local) && (!place_checks_.allows(boot_now()) || watch_->is_in_place());
     const std::vector<Pack::Change> changes = TANIST_TRY(pack_->changes_after(last_change_));
     for (const Pack::Change& change : changes) {
         if (change.number - 1 != last_change_) return scan(false);

@@ -11,6 +11,7 @@
 #include <future>
 #include <list>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/threads/worker.h"
@@ -156,6 +157,7 @@ class Unpacker {
     Nanos for_readers_{0};
     bool records_wait_ = false;
     Instant scan_due_;
+    RateLimit place_checks_{1s};
     Instant close_due_;
     Worker worker_;
     std::list<LongWork> long_work_;
