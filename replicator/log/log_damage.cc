@@ -5,14 +5,18 @@
 
 namespace tanist {
 
-// A new reader has cached nothing, so one bad read is not taken for damage. Other records may be
-// damaged too, and a search for them would take too long. So all records are put in doubt.
+// One bad read is not taken for damage, so a new reader, which has cached nothing, repeats it.
+// Other records may be damaged too, and a search for them would take too long. So all records are
+// put in doubt.
 Status Log::check(Lsn from, Lsn last) {
     State& s = *state_;
-    const std::unique_ptr<LogReader> fresh = reader();
+    std::unique_ptr<LogReader> fresh = reader();
     for (Lsn lsn = from; lsn <= last; lsn = lsn.next()) {
-        const Result<RecordHeader> header = fresh->header_of(lsn);
-        const Status checked = header ? fresh->check_payload(*header) : header.error();
+        const auto check_with = [lsn](LogReader& one) {
+            const Result<RecordHeader> header = one.header_of(lsn);
+            return header ? one.check_payload(*header) : header.error();
+        };
+        const Status checked = check_with(*fresh) ? ok_status() : check_with(*(fresh = reader()));
         if (checked) continue;
         if (checked.error().code != Errc::corrupt) break;
         const std::lock_guard lock(s.mutex);

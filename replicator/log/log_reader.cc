@@ -143,7 +143,7 @@ struct LogReader::State {
         }
         const size_t kept = log.recent.read({open.generation, open.first, offset}, out);
         const Result<size_t> got = kept > 0 ? kept : file.read_at(offset, out);
-        return got ? got : corrupt(got.error().message);  // as at a bad sector
+        return got || !got.error().is_bad_read ? got : corrupt(got.error().message);
     }
 
     // Bytes of one stored record, valid until the next call.

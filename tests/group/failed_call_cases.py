@@ -441,3 +441,22 @@ def a_wal_whose_birth_was_never_known_is_captured(lab):
     create(A), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b'), os.symlink('0 statx:*-wal', 'fails')
     with stock(A) as db, lab.failing_disk(CALL_FAILS='fails'):
         insert(db, 1), start(lab, 'a'), insert(db, 2), shows(B, 1, 2)
+
+
+@case
+def one_failed_read_leaves_no_gap_in_the_files_of_archive_command(lab):
+    create(A), lab.must('init', A), os.mkdir('kept')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.serve('a', '--db', A, '--log-segment-bytes', '1MiB', '--archive-command', f'test -e {lab.folder}/up && cp %p {lab.folder}/kept/')
+    lab.connect(A).executescript('INSERT INTO ballast VALUES(randomblob(1100000));' * 4 + 'SELECT tanist_position()')
+    closed = sorted(glob.glob(A + '-tanist/log/0*'))[:-1]
+    os.symlink('1 read:*' + closed[1], 'fails'), open('up', 'w').close()
+    eventually(lambda: os.path.exists('kept/' + os.path.basename(closed[-1])))
+    assert os.path.exists('kept/' + os.path.basename(closed[1]))
+
+
+@case
+def a_command_fails_if_its_output_is_not_written(lab):
+    create(A), lab.must('init', A)
+    done = subprocess.run([lab.build + '/tanist', 'keys', 'show', A], stdout=open('/dev/full', 'w'), stderr=subprocess.PIPE, text=True)
+    assert done.returncode == 1 and 'output was not written' in done.stderr, done
