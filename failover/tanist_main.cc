@@ -391,6 +391,8 @@ int run(int argc, char** argv) {
     }
     hide_secrets(argc, argv);
     const Exit exit = run_chosen(chosen);
+    if (const Status written = check_output(); exit && *exit == kExitDone && !written)
+        return print_error(written.error(), false, kExitFailed);
     return exit ? *exit
                 : print_error(exit.error(), chosen.options.json, exit_code_of(exit.error()));
 }

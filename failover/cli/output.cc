@@ -1,13 +1,25 @@
 #include "failover/cli/output.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <map>
+#include <system_error>
 
 #include "replicator/base/text/printable.h"
 
 namespace tanist {
+namespace {
+
+int output_errno = 0;  // of the first failed write
+
+void flush_output() {
+    const bool fails = std::fflush(stdout) != 0 || std::ferror(stdout) != 0;
+    if (fails && output_errno == 0) output_errno = errno;
+}
+
+}  // namespace
 
 std::string coloured(const std::string& text) {
     constexpr int kRed = 31;
@@ -36,14 +48,21 @@ std::string coloured(const std::string& text) {
     return out;
 }
 
+// A reader that has closed its pipe wants no more.
+Status check_output() {
+    if (output_errno == 0 || output_errno == EPIPE) return ok_status();
+    return Error{Errc::io, "the command has run, but its output was not written: " +
+                               std::generic_category().message(output_errno)};
+}
+
 void print_line(const std::string& text) {
     std::puts(coloured(printable(text)).c_str());
-    std::fflush(stdout);
+    flush_output();
 }
 
 void print_json(const Json& json) {
     std::puts(printable(json_line(json)).c_str());
-    std::fflush(stdout);
+    flush_output();
 }
 
 Json error_json(const Error& error) {
@@ -118,7 +137,7 @@ std::string line_of_input() {
 
 bool operator_agrees() {
     std::printf("Do it? [y/N] ");
-    std::fflush(stdout);
+    flush_output();
     const std::string answer = line_of_input();
     return answer.starts_with('y') || answer.starts_with('Y');
 }

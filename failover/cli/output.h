@@ -15,6 +15,7 @@ namespace tanist {
 std::string coloured(const std::string& text);
 void print_line(const std::string& text);
 void print_json(const Json& json);
+Status check_output();  // io: something that was printed did not reach the standard output
 // Prints `result` for programs, or `sentence` for people. Returns kExitDone.
 ExitCode print_done(const Json& result, const std::string& sentence, bool json);
 Json error_json(const Error& error);  // the value of "error" in every command
