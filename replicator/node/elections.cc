@@ -219,16 +219,24 @@ VotersHave Elections::take_voters(const Voters& voters) {
 
 // -- the host
 
+// A host owns the hard state, and the caller may still need that host. So maintain() replaces it.
 Status Elections::suspect_log() {
     log_is_suspect_ = true;
+    host_is_misled_ = !manual();
     return manual() || host_ ? ok_status() : store_suspicion();
+}
+
+// With manual failover, only an operator makes a suspect node the primary, and accepts its log.
+void Elections::end_suspicion_if_repaired() {
+    const bool leads = role_.role() == Role::primary && !site_.host.epoch_guard().votes();
+    if (leads || (role_.replica() && role_.replica()->had_all())) log_is_suspect_ = false;
 }
 
 // A lost hard state stays as it is: its voter is suspect anyway.
 Status Elections::store_suspicion() {
     TANIST_TRY(
         amend_hard_state(site_.layout, self_, Epoch(0), [](auto& state) { state.suspect = true; }));
-    log_is_suspect_ = false;
+    log_is_suspect_ = host_is_misled_ = false;
     note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
          {{"database", site_.layout.db}});
     return ok_status();
@@ -241,8 +249,8 @@ Status Elections::start() {
         const NodeKey key = TANIST_TRY(take_voting_key(site_.layout, config));
         if (std::exchange(self_, key) != key) key_changed_();
     }
-    if (role_.replica() && role_.replica()->had_all()) log_is_suspect_ = false;
-    if (log_is_suspect_) TANIST_TRY(store_suspicion());
+    end_suspicion_if_repaired();
+    if (log_is_suspect_ || host_is_misled_) TANIST_TRY(store_suspicion());
     voters_ = voters_of(config, list_, voters_);
     return start_host();
 }
@@ -315,6 +323,7 @@ void Elections::take(failover::event::Received& vote) {
 Status Elections::start_host() {
     host_started_ = boot_now();
     const auto log_state = [this, set_back = role_.file().behind] {  // as in read_status()
+        if (host_is_misled_) return std::optional<failover::LogState>();
         return set_back && role_.role() == Role::fenced ? failover::LogState{} : role_.log_state();
     };
     FailoverStart start{site_.layout,
@@ -353,6 +362,7 @@ void Elections::stop(bool for_good) {
 
 void Elections::maintain(bool busy) {
     site_.control.set_problem(Topic::vote, missing_.empty() ? why_no_vote_ : missing_);
+    end_suspicion_if_repaired();
     if (!busy) enter_answers();
     if (!busy) found_voters_when_due();
     if (manual()) {

@@ -38,6 +38,7 @@ class Elections {
     // Marks the hard state as suspect, so that this node helps no candidate that lacks the lost
     // records, too. If a host runs or the node does not vote, the next start() does that.
     Status suspect_log();
+    bool has_suspect_log() const { return log_is_suspect_; }  // and no hard state says so
     bool manual() const { return !site_.host.epoch_guard().votes(); }
     // Manual failover: starts a new host with the current members and role. Stops a running host
     // first.
@@ -109,6 +110,7 @@ class Elections {
     void show_voting(const Status& outcome);
     void revive();
     Status store_suspicion();
+    void end_suspicion_if_repaired();
     Status suspect_restored_directory(bool votes);
     void suspect_restored_log();
     Status start_host();
@@ -169,15 +171,16 @@ class Elections {
     std::vector<Member> started_with_;     // the members of that host
     bool has_got_message_ = false;         // that host, from another voter
     std::atomic<int> votes_queued_{0};
+    // The log has lost records, and the running host does not know that. It gets no log meanwhile.
+    std::atomic<bool> host_is_misled_{false};
     RateLimit status_polls_{2s, 4};       // each may hold this thread for a second
     RateLimit revivals_{2s};              // restarts of the host
     std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;
-    Position log_checked_;       // a remembered position up to here needs no comparison
-    Position seen_in_epoch_;     // the first end that was seen in the log's last epoch
-    bool was_restored_ = false;  // and the hard state does not say so yet
+    Position log_checked_;    // a remembered position up to here needs no comparison
+    Position seen_in_epoch_;  // the first end that was seen in the log's last epoch
 };
 
 }  // namespace tanist

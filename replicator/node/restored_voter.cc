@@ -18,7 +18,7 @@ Status Elections::suspect_restored_directory(bool votes) {
 
 bool Elections::check_log(Position remembered) {
     std::lock_guard lock(mutex_);
-    if (was_restored_) return false;
+    if (host_is_misled_) return false;
     if (manual() || remembered <= log_checked_) return true;
     const std::optional<failover::LogState> log = role_.log_state();
     if (!host_ || !log) return false;
@@ -26,9 +26,10 @@ bool Elections::check_log(Position remembered) {
     const auto was_cut = [&] {
         return remembered.epoch < role_.epoch() && is_saved_after(site_.layout, log->end);
     };
-    was_restored_ = remembered > log->end.position && !host_->view().suspect && !was_cut();
-    if (!was_restored_) log_checked_ = remembered;
-    return !was_restored_;
+    const bool lacks = remembered > log->end.position && !host_->view().suspect && !was_cut();
+    if (lacks) host_is_misled_ = true;
+    if (!lacks) log_checked_ = remembered;
+    return !lacks;
 }
 
 // The log's state has only the LSN of its last synced record. That record is of the log's last
@@ -47,12 +48,9 @@ Position Elections::synced_log() {
 
 // If the host does not start again, revive() says why.
 void Elections::suspect_restored_log() {
-    if (std::lock_guard lock(mutex_); !was_restored_) return;
+    if (!host_is_misled_ || !host_) return;
     stop_for_new_list();
-    const bool is_stored = store_suspicion().ok();
     static_cast<void>(start());
-    std::lock_guard lock(mutex_);
-    was_restored_ = !is_stored;
 }
 
 }  // namespace tanist

@@ -25,6 +25,9 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
         return {"cannot read its member list, or runs an earlier version of Tanist; see its status",
                 Nanos(0)};
     if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
+    if (member.suspect)
+        return {"has lost records of its log, and is not sure yet that it has them again",
+                kPollAgain};
     if (!member.differs.empty()) return {"may be damaged: " + member.differs, Nanos(0)};
     if (member.held) return {"is held; first run `tanist hold --release DATABASE` there", Nanos(0)};
     if (member.late) return {"has an apply_delay; first start it without that", Nanos(0)};

@@ -219,8 +219,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     // An earlier version reports no "data". It has "sync" while it copies pages.
     into.whole = into.role != "witness" &&
                  (json.contains("data") ? text(json, "data") == "whole" : !json.contains("sync"));
-    // With manual failover nothing else shows that its log has lost records.
-    if (!into.whole && into.applied > into.log_end.lsn) into.suspect = true;
+    // With manual failover no hard state shows a lost log. An earlier version has no flag for it.
+    into.suspect |= flag(json, "log_lost") || (!into.whole && into.applied > into.log_end.lsn);
     into.open = into.role == "primary" && at(json, "lease") != 0;
     into.fence_lacks_mark = flag(json, "fence_lacks_mark");
     into.opening = flag(json, "opening");
