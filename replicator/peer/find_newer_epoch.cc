@@ -87,6 +87,15 @@ bool fence_if_rejected(NodeFile& node, const Furthest& heard) {
     return true;
 }
 
+Status refuse_maybe_deposed(const Layout& layout, const Furthest& heard, bool booted) {
+    if (TANIST_TRY(stat_if_there(layout.forgot_voters())).bytes == 0) return ok_status();
+    if (!booted || heard.silent.empty()) return replace_file(layout.forgot_voters(), {});
+    return refused("this node has booted since it led, and " + heard.silent.front().endpoint +
+                   " may have been elected meanwhile; start that member first, or if no member "
+                   "has led since, repeat: tanist members forget-voters " +
+                   layout.argument());
+}
+
 Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,
                               Control& control) {
     const MemberList list = TANIST_TRY(read_member_list(layout));

@@ -43,6 +43,11 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
 // True: it is fenced, and the caller must write the node file.
 bool fence_if_rejected(NodeFile& node, const Furthest& heard);
 
+// An election and a manual primary's boot both take the next epoch. So a leader that has forgotten
+// its voters could boot into the epoch of its successor. Refuses its first start after a boot,
+// unless all members that may lead have answered.
+Status refuse_maybe_deposed(const Layout& layout, const Furthest& heard, bool booted);
+
 // Whether the database has the commits of these records, or can get them.
 using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader> headers,
                                               std::span<const Bytes> payloads)>;

@@ -428,10 +428,11 @@ Status forget_voters(const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
+    const bool has_led = node.role == Role::primary && has_voters(layout);
     // The voter's stop has run on_fence, and now no election will run on_promote.
-    if (node.role == Role::primary && has_voters(layout))
-        TANIST_TRY(replace_file(layout.missed_hook(), {}));
-    TANIST_TRY(replace_file(layout.forgot_voters(), {}));
+    if (has_led) TANIST_TRY(replace_file(layout.missed_hook(), {}));
+    const std::string led = has_led ? "has led\n" : "";  // see refuse_maybe_deposed()
+    TANIST_TRY(replace_file(layout.forgot_voters(), view_of(led)));
     TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey& self) {
         // Each member signs its own copy here. A rotation waits until all have the primary's again.
         if (list.author == self && !list.voters.empty()) ++list.version;

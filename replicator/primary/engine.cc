@@ -115,6 +115,7 @@ Status Engine::State::enter(const SqliteApi& api) {
     // session. The databases of a group do not follow their pack, so a group takes none.
     const bool booted = !node.moved && node.boot != to_string(boot_id_of(layout.directory));
     const Furthest& furthest = options.furthest;
+    TANIST_TRY(refuse_maybe_deposed(layout, furthest, booted));
     const bool is_own = furthest.end.epoch == node.epoch;
     const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;
     const bool lacks_synced = kept != Lsn(0) && Lsn(control->durable_lsn.load()) > kept &&

@@ -1,0 +1,87 @@
+"""A node loses its log, or forgets its voters. It must not count for what it no longer knows."""
+import shutil
+import signal
+
+from groups import *
+from voter_cases import elect, voters
+from witness_cases import failover, takes_writes
+
+
+def damage_log(node):
+    with open(min(glob.glob(node + '/.group-tanist/log/*.log')), 'r+b') as file:
+        file.seek(16), file.write(b'\xff' * 8)
+
+
+@contextlib.contextmanager
+def silent(lab, *nodes):
+    [lab.nodes[node].send_signal(signal.SIGSTOP) for node in nodes]
+    yield
+    [lab.nodes[node].send_signal(signal.SIGCONT) for node in nodes]
+
+
+@case
+def a_log_that_is_set_aside_at_a_demotion_makes_its_voter_suspect(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    eventually(lambda: 'error' not in lab.tanist('switchover', a, '--to', lab.endpoint(b), '--dry-run'))
+    lab.stop(c), insert(lab.waiting(a + '/x.db'), 7), damage_log(a)
+    with lab.hanging_thread(b, 'vote'):
+        beside(lab.tanist, 'switchover', a, '--to', lab.endpoint(b)), eventually(lambda: 'gives its primacy up' in open(a + '.log').read())
+    lab.kill(b), eventually(lambda: failover(lab, a).get('suspect'))
+    lab.start(c), lab.start(b), shows(c + '/x.db', 7)
+
+
+@case
+def a_repaired_log_makes_no_primary_suspect_later(lab):
+    a, b, c = elect(lab, 'abc', 'async')
+    takes_writes(lab, a), lab.streams(a, 2), damage_log(a), lab.must('switchover', a, '--to', lab.endpoint(b)), lab.streams(b, 2)
+    eventually(lambda: 'error' not in lab.tanist('switchover', b, '--to', lab.endpoint(a))), takes_writes(lab, a)
+    before = open(a + '.log').read().count('lost records')
+    lab.start('w'), lab.add(a, 'w'), eventually(lambda: voters(lab, a) == 4)
+    assert open(a + '.log').read().count('lost records') == before
+
+
+@case
+def a_primary_that_once_lost_its_log_founds_voters_without_suspicion(lab):
+    create('a/x.db'), lab.cluster('ab'), insert(lab.waiting('a/x.db'), 1), lab.stop('b'), shutil.rmtree('b/.group-tanist/log')
+    lab.set('b', ack='durable:1'), lab.start('b', *AUTOMATIC), eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', lab.endpoint('b')))
+    eventually(lambda: voters(lab, 'b') == 2), takes_writes(lab, 'b')
+    assert 'it decides nothing' not in open('b.log').read()
+
+
+@case
+def no_manual_promotion_counts_a_groups_replica_that_has_lost_its_log(lab):
+    create('a/x.db'), lab.cluster('abc', ack='durable:1'), insert(lab.waiting('a/x.db', 'applied:2'), 1), lab.stop('c')
+    insert(lab.waiting('a/x.db'), 2), lab.kill('a', 'b'), shutil.rmtree('b/.group-tanist/log'), lab.start('b'), lab.start('c')
+    assert 'error' in lab.tanist('promote', 'c', '--yes', '--degrade')
+
+
+def forget_voters_after_a_failover(lab):
+    """Returns the successor of a, and the third node. Both run."""
+    lab.own_machine('a')
+    if elect(lab, 'abc', 'durable:1')[0] != 'a':
+        raise Skipped('the founder has lost its lead')
+    lab.streams('a', 2), subprocess.run(['sync', '-f', 'a']), lab.cut_power('a')
+    c = 'bc'.replace(b := lab.leader(), '')
+    lab.stop(c), lab.stop(b), [lab.must('members', 'forget-voters', node) for node in 'abc']
+    lab.options = ()
+    lab.start(b), lab.start(c), lab.streams(b, 1)
+    return b + c
+
+
+def start_alone(lab, others):
+    with silent(lab, *others):
+        return lab.spawn_on('a', [lab.build + '/tanistd', '--db', 'a/', '--listen', lab.endpoint('a')], 'a.log').stdout.readline()
+
+
+@case
+def a_former_leader_does_not_boot_into_the_epoch_of_its_successor(lab):
+    b, c = forget_voters_after_a_failover(lab)
+    assert not start_alone(lab, b + c) and 'may have been elected meanwhile' in open('a.log').read()
+    lab.start('a'), insert(lab.connect(b + '/x.db'), 7), shows('a/x.db', 7)
+
+
+@case
+def a_repeated_forget_voters_lets_a_former_leader_start_alone(lab):
+    others = forget_voters_after_a_failover(lab)
+    lab.must('members', 'forget-voters', 'a')
+    assert ' ready' in start_alone(lab, others)
