@@ -169,12 +169,13 @@ class CommitWait {
     std::optional<Lsn> lsn_of(const DatabaseFile& file, Unconfirmed& commit) const;
     static bool follow_epoch(const DatabaseFile& file, Unconfirmed& commit);
     // Nothing: the commit must wait.
-    std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;
+    std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn, Instant deadline) const;
     // Calls `shipped` before each sleep once the commit is on its way.
     bool await_rule(DatabaseFile& file, const std::function<void()>& shipped);
     int sync_wal(DatabaseFile& file, sqlite3_file* database);
     Instant deadline_from(Instant now, const Control& control) const;
     bool may_degrade(const Control& control) const;
+    bool takes_voters_number(const Control& control, Instant deadline) const;
     bool passes_unconfirmed(const Control& control, bool timed_out) const;
     void degrade(DatabaseFile& file);
 

@@ -55,7 +55,8 @@ bool CommitWait::follow_epoch(const DatabaseFile& file, Unconfirmed& commit) {
     return false;
 }
 
-auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> std::optional<End> {
+auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn, Instant deadline) const
+    -> std::optional<End> {
     const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
     const AckPoints points =
@@ -64,7 +65,7 @@ auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> s
         return End::confirmed;
     // The number of confirmations that a majority of the voters has stored lets a commit pass.
     const uint32_t stored = control->confirmations.load(std::memory_order_acquire);
-    if (stored == 0 || !follows_voters(control, policy_)) return {};
+    if (stored == 0 || !takes_voters_number(control, deadline)) return {};
     const AckRule lowered{rule.level, static_cast<uint16_t>(stored - 1), false};
     if (stored == 1 || satisfied(lowered, points.all(), replicas, lsn)) return End::unconfirmed;
     return {};
@@ -157,8 +158,9 @@ bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shi
             control->local_sync_asked.fetch_add(1);
             control.wake_engine(true);
         }
-        auto end = commit.lsn.value != 0 && !lacks_log ? met(file, policy_.rule, commit.lsn)
-                                                       : std::nullopt;
+        auto end = commit.lsn.value != 0 && !lacks_log
+                       ? met(file, policy_.rule, commit.lsn, deadline)
+                       : std::nullopt;
         // An engine of a later epoch may answer for a file that has lost the commit.
         if (commit.question && control->epoch.load() != commit.epoch) return false;
         if (control->installs.load() != commit.installs) return false;

@@ -103,6 +103,14 @@ bool CommitWait::may_degrade(const Control& control) const {
     return policy_.on_timeout == OnTimeout::degrade && !voters_decide(control);
 }
 
+// The node's rule may need more replicas than the voters know of. They do not degrade for those, so
+// the committer does, down to their number. `deadline` is that of deadline_from().
+bool CommitWait::takes_voters_number(const Control& control, Instant deadline) const {
+    if (!follows_voters(control, policy_)) return false;
+    return voters_have_degraded(control) || is_given_up(control, control->degraded, policy_.rule) ||
+           deadline - boot_now() <= policy_.timeout + kDegradeTakes;
+}
+
 bool CommitWait::passes_unconfirmed(const Control& control, bool timed_out) const {
     return is_waived(control, policy_.rule) || (timed_out && may_degrade(control));
 }
@@ -449,13 +457,13 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
         const bool is_here =
             logged &&
             (!local || control->durable_lsn.load(std::memory_order_acquire) >= lsn_.value);
-        if (const std::optional<End> end = is_here ? met(file, rule, lsn_) : std::nullopt)
-            return decide_slot(control, PreparePhase::granted) ? *end : End::refused;
-        const Nanos left = deadline - boot_now();
-        if (passes_unconfirmed(control, left.count() <= 0)) {
+        std::optional<End> end = is_here ? met(file, rule, lsn_, deadline) : std::nullopt;
+        const Nanos left = end ? Nanos(0) : deadline - boot_now();
+        if (!end && passes_unconfirmed(control, left.count() <= 0)) end = End::unconfirmed;
+        if (end) {
             if (!decide_slot(control, PreparePhase::granted)) return End::refused;
-            degrade(file);
-            return End::unconfirmed;
+            if (end == End::unconfirmed) degrade(file);
+            return *end;
         }
         if (left.count() <= 0) {
             decide_slot(control, PreparePhase::refused);
@@ -505,7 +513,8 @@ void CommitWait::withdraw(DatabaseFile& file) {
 
 // Logged once for all commits that degrade, until the engine has seen the replicas catch up.
 void CommitWait::degrade(DatabaseFile& file) {
-    if (!may_degrade(file.control) || is_waived(file.control, policy_.rule)) return;
+    if (voters_have_degraded(file.control) || is_waived(file.control, policy_.rule)) return;
+    if (policy_.on_timeout != OnTimeout::degrade) return;
     uint32_t before = file.control->degraded.load();
     if (is_given_up(file.control, before, policy_.rule) ||
         !file.control->degraded.compare_exchange_strong(before, pack(policy_.rule)))

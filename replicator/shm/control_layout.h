@@ -420,7 +420,9 @@ struct ControlBlock {
     // The engine's notice of its death (os/death_notice.h).
     std::atomic<uint32_t> engine_life;
 
-    uint8_t reserved6[12];
+    // What `confirmations` is while the voters have not degraded. 0: an older daemon.
+    std::atomic<uint32_t> founded_confirmations;
+    uint8_t reserved6[8];
     ControlOutdated outdated[63];
     // Replica: the epoch of the record at applied_lsn; stored after that. 0: an older daemon.
     std::atomic<uint64_t> applied_epoch;

@@ -45,6 +45,11 @@ CommitPolicy policy_of_node(const Control& control) {
 
 bool voters_decide(const Control& control) { return control->confirmations.load() != 0; }
 
+bool voters_have_degraded(const Control& control) {
+    const uint32_t founded = control->founded_confirmations;
+    return voters_decide(control) && (founded == 0 || control->confirmations < founded);
+}
+
 AckRule raised_for_voters(const Control& control, const AckRule& rule) {
     const uint32_t stored = control->confirmations;
     const uint32_t peers = control->peers;

@@ -18,6 +18,7 @@ bool voters_decide(const Control& control);
 // A majority shrinks with the members, before the voters know that. Until then commits wait for as
 // many replicas as elections assume. A connection that asks for less than its node keeps its rule.
 AckRule raised_for_voters(const Control& control, const AckRule& rule);
+bool voters_have_degraded(const Control& control);  // true also if an older daemon does not say
 // True: the voters may lower this policy's number. They know nothing of a higher one.
 bool follows_voters(const Control& control, const CommitPolicy& policy);
 

@@ -1,7 +1,7 @@
 """With automatic failover, the voters degrade."""
 from groups import *
 from network_cases import relay
-from voter_cases import elect
+from voter_cases import elect, restart_with
 from witness_cases import DEGRADES, failover, takes_writes
 
 
@@ -63,3 +63,29 @@ def the_plan_of_a_promotion_names_a_degrade(lab):
     a, b = elect(lab, 'abw', **DEGRADES).replace('w', '')
     takes_writes(lab, a), lab.kill(b), eventually(lambda: not commit(lab, a)), lab.kill(a), lab.start(b)
     eventually(lambda: 'has degraded' in str(lab.tanist('promote', b, '--dry-run')))
+
+
+def commit_state(db):
+    insert(db, 1)
+    return db.execute('SELECT tanist_last_commit()').fetchone()[0]
+
+
+def successor_with_a_higher_rule(lab, timeout):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    restart_with(lab, b, ack='durable:2', on_timeout='degrade', ack_timeout=timeout)
+    eventually(lambda: 'error' not in lab.tanist('switchover', a, '--to', lab.endpoint(b))), lab.streams(b, 2), takes_writes(lab, b)
+    return lab.connect(b + '/x.db'), b, c
+
+
+@case
+def a_rule_above_that_of_the_voters_waits_for_all_its_replicas(lab):
+    db, _, _ = successor_with_a_higher_rule(lab, f'{PATIENCE}s')
+    assert {commit_state(db) for _ in range(100)} == {'confirmed'}
+
+
+@case
+def a_rule_above_that_of_the_voters_degrades_once_and_comes_back(lab):
+    db, b, c = successor_with_a_higher_rule(lab, '1s')
+    lab.kill(c)
+    assert commit_state(db) == 'unconfirmed' and lab.must('status', b)['commits_confirmed']['degraded'] == 'durable:2'
+    db.execute("PRAGMA tanist_ack_timeout='1h'"), commit_state(db), lab.start(c), eventually(lambda: commit_state(db) == 'confirmed')
