@@ -79,8 +79,15 @@ Result<std::vector<HistoryFolder>> HistoryFolder::siblings() const {
 
 // Objects with unknown names are not ours, and are left alone.
 Status HistoryFolder::list_folder(const std::string& folder, const std::string& after,
-                                  Catalog& catalog) const {
-    const auto objects = TANIST_TRY(store_->list(to_string(group_) + "/" + folder, after));
+                                  Catalog& catalog, const std::string& live_after) const {
+    const std::string path = to_string(group_) + "/" + folder;
+    std::vector<StoredObject> objects = TANIST_TRY(store_->list(path, after));
+    if (!live_after.empty() && !archive_.bucket.empty()) {
+        const std::string last = objects.empty() ? "" : objects.back().name;
+        const auto more = TANIST_TRY(store_->list(path, std::max(last, live_after)));
+        std::ranges::copy_if(more, std::back_inserter(objects),
+                             [&](const StoredObject& object) { return object.name > last; });
+    }
     for (const StoredObject& object : objects) {
         const std::string name = folder + "/" + object.name;
         catalog.stored_bytes += object.bytes;
@@ -118,15 +125,22 @@ Result<Catalog> HistoryFolder::list(Extent extent) const {
         since = std::ranges::min(recent, {}, &ArchivedFile::from).from.position;
         first_id = recent.front().id;
     }
-    TANIST_TRY(list_folder("log", name_prefix(since), catalog));
-    for (const ArchivedFile& file : catalog.logs) first_id = std::min(first_id, file.id);
+    Position oldest;
+    if (!catalog.bases.empty())
+        oldest = std::ranges::min(catalog.bases, {}, &ArchivedFile::from).from.position;
+    TANIST_TRY(
+        list_folder("log", name_prefix(since), catalog, since < oldest ? name_prefix(oldest) : ""));
+    uint64_t needed_id = UINT64_MAX;
+    for (const ArchivedFile& file : catalog.logs) needed_id = std::min(needed_id, file.id);
     // An id begins with a time, and a replica's clock may be behind.
     for (const auto* files : {&catalog.bases, &catalog.offers, &catalog.hashes}) {
         for (const ArchivedFile& file : *files) {
-            if (file.from.position >= since) first_id = std::min(first_id, file.id);
+            if (file.from.position >= since) needed_id = std::min(needed_id, file.id);
         }
     }
-    TANIST_TRY(list_folder("part", part_prefix(first_id), catalog));
+    TANIST_TRY(
+        list_folder("part", part_prefix(std::min(first_id, needed_id)), catalog,
+                    first_id < needed_id && oldest != Position{} ? part_prefix(needed_id) : ""));
     return catalog;
 }
 

@@ -87,7 +87,10 @@ class HistoryFolder {
     Status remove(const ArchivedFile& file) const;
 
   private:
-    Status list_folder(const std::string& folder, const std::string& after, Catalog& catalog) const;
+    // Names up to `live_after` may have expired. A versioned bucket may then end its listing early
+    // (findings/seaweedfs-listing-ends-early.sh), so it is asked once more for later names.
+    Status list_folder(const std::string& folder, const std::string& after, Catalog& catalog,
+                       const std::string& live_after = "") const;
 
     Store* store_;
     Location archive_;
