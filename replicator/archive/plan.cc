@@ -24,7 +24,8 @@ const ArchivedFile* file_at(const Timeline& timeline, Position position) {
     if (found == timeline.logs.end()) return nullptr;
     const ArchivedFile& file = **found;
     const bool fits = file.from.lsn() < position.lsn && file.from.position < position &&
-                      position <= file.last.position;
+                      (position.lsn < file.last.lsn() ? position < file.last.position
+                                                      : position == file.last.position);
     return fits ? &file : nullptr;
 }
 
@@ -50,6 +51,9 @@ class Planner {
         for (const Timeline& branch : timelines_) {
             const RecordMark end = end_of(*branch.logs.back());
             if (!branch.is_branch) continue;
+            // An upload of a killed daemon may land after the next one has written those records.
+            const auto same = find(timelines_.front(), end.point.position);
+            if (same && *same && (*same)->point == end.point) continue;
             if (end.point.position.epoch == chosen.target.epoch) {
                 chosen.remarks.push_back("A copy of the primary wrote other commits, up to " +
                                          say(end));
@@ -88,12 +92,16 @@ class Planner {
     }
 
     Result<RestorePlan> operator()(UtcTime wanted) const {
-        std::vector<std::pair<const Timeline*, RecordMark>> found;  // the latest first
+        std::vector<Found> found;  // the latest first
         const Timeline* later = nullptr;
         std::string unread;
         for (const Timeline& timeline : timelines_) {
             if (timeline.is_branch) continue;
             if (found.empty() && later != nullptr && ends_before(timeline, wanted)) break;
+            // A deposed primary may add files after those that they continue have expired.
+            if (!found.empty() && timeline.first_base(catalog_) == nullptr) continue;
+            if (!found.empty() && ends_nearer(timeline, wanted, nearest_of(found).second))
+                return gap_before(*later);
             const auto marks = passings(timeline, wanted, found.empty());
             later = &timeline;
             if (!marks && (!is_damage(marks.error()) || !follows_time(timeline, wanted)))
@@ -103,8 +111,7 @@ class Planner {
                 found.emplace_back(&timeline, (*marks)[i]);
         }
         if (found.empty()) return later == nullptr ? no_log_files() : gap_before(*later);
-        const auto [timeline, nearest] =
-            std::ranges::max(found, {}, [](const auto& one) { return one.second.time; });
+        const auto [timeline, nearest] = nearest_of(found);
         if (nearest.point == catalog_.tip()->last) TANIST_TRY(refuse_cut_log());
         RestorePlan chosen = TANIST_TRY(plan(*timeline, nearest));
         for (const auto& [unused, mark] : found) {
@@ -137,6 +144,21 @@ class Planner {
     }
 
   private:
+    using Found = std::pair<const Timeline*, RecordMark>;
+
+    static Found nearest_of(const std::vector<Found>& found) {
+        return std::ranges::max(found, {}, [](const Found& one) { return one.second.time; });
+    }
+
+    // True if the last change of this earlier timeline lies between `found` and `time`. The clock
+    // was behind after the gap, so `time` may lie in it. The archive's end has no later state.
+    bool ends_nearer(const Timeline& timeline, UtcTime time, const RecordMark& found) const {
+        if (timeline.logs.back()->time <= found.time || found.point == catalog_.tip()->last)
+            return false;
+        const UtcTime last = last_change(history_, timeline).time;
+        return found.time < last && last < time;
+    }
+
     bool ends_before(const Timeline& timeline, UtcTime time) const {
         return timeline.logs.back()->time < time || last_change(history_, timeline).time < time;
     }
@@ -230,6 +252,8 @@ class Planner {
             before.last.lsn() < after.from.lsn()
                 ? "records " + std::to_string(before.last.lsn().next().value) + " to " +
                       std::to_string(after.from.lsn().value) + " are missing"
+            : after.from.lsn() == Lsn(0)
+                ? "the log was begun anew"
                 : "the database was replaced, or changed while no engine ran";
         return missing(
             "has a gap after " + say(last_change(history_, *earlier)) + ": " + cause + ", and " +

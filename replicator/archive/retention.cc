@@ -144,6 +144,12 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
         oldest = plan_restore(history, usable, horizon);
     }
     // If the horizon lies before the first base, or in files that cannot be read, everything stays.
+    if (!oldest && oldest.error().code == Errc::refused) {
+        note(NoteLevel::warning,
+             "no file of the archive expires until `keep` has passed since the "
+             "last change of the key",
+             {{"reason", oldest.error().message}});
+    }
     if (!oldest) return ok_status();
     const std::vector<ArchivedFile> expired = expired_files(catalog, *oldest, horizon, now);
     if (expired.empty()) return ok_status();

@@ -5,6 +5,7 @@ import archive_cases
 from archive_cases import commit
 from groups import *
 from member_cases import use_invitations
+from power_cases import now
 from sync_cases import A, B, set_up, start
 
 DAY = 86400
@@ -100,3 +101,12 @@ def a_program_that_enters_another_time_namespace_keeps_the_lease(lab):
         (db := sqlite3.connect('{lab.leader()}/x.db', isolation_level=None)).execute('INSERT INTO t VALUES(1)')
         assert ctypes.CDLL(None).setns(os.open('/proc/{ahead.pid}/ns/time_for_children', os.O_RDONLY), 0) == 0
         db.execute('INSERT INTO t VALUES(2)')"""], check=True)
+
+
+@case
+def a_time_in_a_gap_gives_no_later_state_of_a_clock_that_was_behind(lab):
+    archive_cases.set_up(lab), commit(lab, 'a', 1), lab.stop('a'), (then := now()), run(A, 'DELETE FROM t')
+    with lab.wrong_clock(-1800):
+        archive_cases.start(lab, 'a'), lab.wait_archived(A)
+    lab.wrong_clock(0), commit(lab, 'a', 2)
+    assert 'has a gap' in lab.tanist('restore', 'archive', 'out.db', '--to-time', then)['error']['message']

@@ -3,6 +3,7 @@ import shutil
 
 from archive_cases import bases, commit, fail_over, restored, set_up, start
 from groups import *
+from power_cases import now
 
 
 @case
@@ -133,3 +134,14 @@ def a_repeated_restore_without_room_serves_no_group_that_lacks_a_database(lab):
     create('a/x.db', 7, megabytes=60), lab.must('init', 'a/'), lab.start('a', *words[:2]), lab.wait_archived('a/'), lab.stop('a')
     lab.small_disk('b')
     assert all('space' in lab.refusal('--db', 'b/', *words) for _ in range(2))
+
+
+@case
+def a_former_primary_that_returns_after_its_files_have_expired_hides_no_time(lab):
+    set_up(lab, 'b'), commit(lab, 'a', 1), become_equal('a', 'b'), lab.kill('a'), lab.fail_over(new='b/x.db'), lab.stop('b')
+    start(lab, 'b', '--keep', '2s', '--base-every', '500ms')
+    eventually(lambda: commit(lab, 'b', 2) and int(os.path.basename(min(glob.glob('archive/*/log/*')))[:20]) > 1)
+    lab.stop('b'), start(lab, 'b', '--keep', '30d', '--base-every', '1d'), commit(lab, 'b', 3), os.rename('b.sock', 'b.away')
+    start(lab, 'a'), os.remove('a.sock'), insert(db := lab.connect('a/x.db'), 7), db.execute('SELECT tanist_position()'), (then := now())
+    insert(db, 8), db.close(), lab.stop('a'), commit(lab, 'b', 4)
+    assert restored(lab, '--to-time', then)[-1] == 3

@@ -108,3 +108,11 @@ def a_replica_reports_another_secret_than_the_archive_has_until_the_rotation_end
 def a_replica_reports_that_it_lacks_the_secret_of_the_archive(lab):
     archived_pair(lab), lab.stop('b'), lab.serve('b', '--db', B, '--encrypt-at-rest', 'false')
     eventually(lambda: 'would archive nothing' in lab.problems(B))
+
+
+@case
+def the_list_shows_the_gap_of_a_log_that_was_begun_anew(lab):
+    create(A, 1), lab.must('init', A), lab.must('log', 'make-key', 'a.key'), lab.must('log', 'make-key', 'new.key')
+    lab.serve('a', *sealed('a'), '--archive', lab.folder + '/archive', '--archive-every', '20ms'), lab.wait_archived(A)
+    rotate(lab, 'a'), lab.wait_archived(A)
+    eventually(lambda: [one['from']['position'][0] for one in lab.must('restore', '--list', 'archive')['histories'][0]['ranges']] == ['1', '2'])
