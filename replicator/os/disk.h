@@ -54,10 +54,6 @@ Status copy_permissions(const std::string& from, const File& to);
 // True if any process, including this one, has the file open for writing. False also if the file
 // system cannot tell.
 bool is_open_for_writing(int read_only_fd);
-
-// A tool such as restic gives a file its full size first, and closes it between its writes. True if
-// the file has a hole, and has changed within the last 10 s. Moves the descriptor's offset.
-bool may_be_half_restored(int fd);
 bool is_open_elsewhere(int fd);  // the same, but for reading, too
 // True only if the file system proves that nobody has the file open, and it has no second name.
 bool is_unused(const std::string& path);

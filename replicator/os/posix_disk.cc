@@ -73,15 +73,6 @@ Status DirectWriter::write_at(uint64_t offset, size_t bytes) {
 
 bool is_open_for_writing(int read_only_fd) { return try_lease(read_only_fd, F_RDLCK) == EAGAIN; }
 
-bool may_be_half_restored(int fd) {
-    constexpr int64_t kLongestPauseSeconds = 10;
-    struct stat facts {};
-    if (::fstat(fd, &facts) != 0) return false;
-    const int64_t age = file_clock_ns() / 1'000'000'000 - facts.st_ctime;
-    const off_t hole = std::abs(age) < kLongestPauseSeconds ? ::lseek(fd, 0, SEEK_HOLE) : -1;
-    return hole >= 0 && hole < facts.st_size;
-}
-
 bool is_open_elsewhere(int fd) { return try_lease(fd, F_WRLCK) == EAGAIN; }
 
 bool is_unused(const std::string& path) {

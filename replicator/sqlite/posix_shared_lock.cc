@@ -204,6 +204,21 @@ bool is_index_used_by_others(const std::string& path) {
     return ::fcntl(index->fd(), F_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
 }
 
+// SQLite leaves holes, too, but allocates nothing for them. It allocates chunks beyond its pages.
+bool may_be_half_restored(int fd) {
+    constexpr int64_t kLongestPauseSeconds = 10;
+    struct stat facts {};
+    DatabaseHeader header{};
+    if (::fstat(fd, &facts) != 0 || facts.st_blocks * 512 < facts.st_size ||
+        std::abs(file_clock_ns() / 1'000'000'000 - facts.st_ctime) >= kLongestPauseSeconds ||
+        ::pread(fd, header.data(), header.size(), 0) < 0)
+        return false;
+    const std::optional<uint32_t> pages = used_pages_in(header);
+    const off_t used = pages ? off_t{*pages} * page_bytes_in(header) : facts.st_size;
+    const off_t hole = ::lseek(fd, 0, SEEK_HOLE);
+    return hole >= 0 && hole < std::min(used, facts.st_size);
+}
+
 void SharedLock::show_engine() {
     struct flock lock = lock_of(F_RDLCK, kEngineByte, 1);
     ::fcntl(fd_, F_OFD_SETLK, &lock);

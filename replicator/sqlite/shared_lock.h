@@ -24,6 +24,10 @@ namespace tanist {
 // True if another process uses the wal-index of the database at `path`, or if that is not known.
 bool is_index_used_by_others(const std::string& path);
 
+// A tool such as restic allocates a whole file first, and closes it between its writes. True if the
+// database has allocated pages that nobody has written, and has changed within the last 10 s.
+bool may_be_half_restored(int fd);
+
 // True if the file at `path` is a mount point or has hard links.
 bool may_have_other_name(const std::string& path);
 // The same, and an engine serves it. That engine may use another name, and so another WAL.

@@ -3,6 +3,7 @@ import re
 import shutil
 
 from groups import *
+from hidden_restore_cases import paused
 from schema_cases import for_group_and_single
 from sync_cases import A, B, set_up
 
@@ -34,3 +35,13 @@ def a_wal_that_is_copied_in_during_the_sync_of_its_file_counts(lab):
         shutil.copy('backup', A), eventually(lambda: lab.must('status', A)['replicas'][0]['state'] == 'syncing')
         shutil.copyfile('backup-wal', A + '-wal')
     shows(B, 8)
+
+
+@case
+def a_sparse_database_is_not_taken_for_half_a_copy(lab):
+    create(A, journal='delete'), run(A, 'PRAGMA secure_delete=OFF; BEGIN; INSERT INTO ballast VALUES(randomblob(300000));'
+                                        'CREATE TABLE u AS SELECT randomblob(9000); DELETE FROM ballast; COMMIT; PRAGMA journal_mode=wal')
+    lab.cluster()
+    with paused(lab):
+        lab.program(A, 'INSERT INTO t VALUES(1); PRAGMA wal_checkpoint; INSERT INTO t VALUES(2)'), lab.processes[-1].kill(), lab.processes[-1].wait()
+    lab.stop('a'), shows(B, 1, 2)
