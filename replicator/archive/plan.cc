@@ -29,6 +29,14 @@ const ArchivedFile* file_at(const Timeline& timeline, Position position) {
     return fits ? &file : nullptr;
 }
 
+// A successor that has just synced continues no file, so the discarded tail is no branch. A log
+// that was begun anew has discarded nothing.
+bool discards(const Timeline& later, Position position) {
+    const ArchivedFile& first = *later.logs.front();
+    return first.last.position.epoch > position.epoch && first.from.lsn() < position.lsn &&
+           first.from.lsn() != Lsn(0);
+}
+
 Status read_marks(const HistoryFolder& history, const ArchivedFile& file,
                   const std::function<void(const RecordMark&)>& visit) {
     return read_log_file(history, file, history.read_part(file.part_name(0)),
@@ -100,7 +108,8 @@ class Planner {
             if (found.empty() && later != nullptr && ends_before(timeline, wanted)) break;
             // A deposed primary may add files after those that they continue have expired.
             if (!found.empty() && timeline.first_base(catalog_) == nullptr) continue;
-            if (!found.empty() && ends_nearer(timeline, wanted, nearest_of(found).second))
+            if (!found.empty() && !discards(*later, timeline.logs.back()->last.position) &&
+                ends_nearer(timeline, wanted, nearest_of(found).second))
                 return gap_before(*later);
             const auto marks = passings(timeline, wanted, found.empty());
             later = &timeline;
@@ -123,13 +132,8 @@ class Planner {
         if (chosen.base.time - kBaseDatedWithin > wanted &&
             chosen.base.last.position != chosen.target)
             chosen.remarks.push_back("That state's base has a later time, so a clock was wrong.");
-        // A successor that has just synced continues no file, so the discarded tail is no branch.
-        // A log that was begun anew has discarded nothing.
         for (const Timeline* next = timelines_.data(); next != timeline; ++next) {
-            const ArchivedFile& first = *next->logs.front();
-            if (next->is_branch || first.last.position.epoch <= chosen.target.epoch ||
-                first.from.lsn() >= chosen.target.lsn || first.from.lsn() == Lsn(0))
-                continue;
+            if (next->is_branch || !discards(*next, chosen.target)) continue;
             chosen.remarks.push_back("A failover has discarded the last commits of that state.");
             break;
         }

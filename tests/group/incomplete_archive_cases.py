@@ -3,6 +3,7 @@ import shutil
 
 from archive_cases import bases, commit, fail_over, restored, set_up, start
 from groups import *
+from hidden_restore_cases import paused
 from power_cases import now
 
 
@@ -145,3 +146,15 @@ def a_former_primary_that_returns_after_its_files_have_expired_hides_no_time(lab
     start(lab, 'a'), os.remove('a.sock'), insert(db := lab.connect('a/x.db'), 7), db.execute('SELECT tanist_position()'), (then := now())
     insert(db, 8), db.close(), lab.stop('a'), commit(lab, 'b', 4)
     assert restored(lab, '--to-time', then)[-1] == 3
+
+
+@case
+def a_discarded_tail_hides_no_later_time_of_a_successor_that_had_just_synced(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), start(lab, 'b'), lab.add('a/x.db', 'b'), start(lab, 'a', every='1h')
+    insert(db := lab.connect('a/x.db'), 2), shows('b/x.db', 1, 2), lab.stop('b'), shutil.rmtree('b/x.db-tanist/log')
+    insert(db, 3), db.execute('SELECT tanist_position()'), start(lab, 'b'), shows('b/x.db', 1, 2, 3)
+    with paused(lab):
+        os.remove('a.sock'), lab.stop('b'), start(lab, 'b'), lab.must('promote', 'b/x.db', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+        lab.wait_archived('b/x.db'), lab.stop('b')
+    insert(db, 7), db.close(), lab.stop('a'), start(lab, 'b'), (then := now()), commit(lab, 'b', 4)
+    assert restored(lab, '--to-time', then) == [1, 2, 3]
