@@ -129,7 +129,8 @@ void make_block(Control& control, const Id128<struct BootTag>& boot) {
 Status follow_mount(Control& control, const File& file, bool make) {
     const std::string directory = directory_of(file.path());
     const Result<Mount> found = find_mount(directory);
-    const Mount mount = TANIST_TRY(make || found ? found : Mount::recorded);
+    if (!found && (!make || has_other_users(file))) return ok_status();  // they have looked
+    const Mount mount = TANIST_TRY(found);
     if (make && mount == Mount::unrecorded) record_mount(directory);
     if (mount != Mount::repeated) return ok_status();
     // Without the lock, two callers of nobody_present() would take each other for users.

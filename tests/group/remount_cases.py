@@ -134,3 +134,8 @@ def a_full_disk_puts_off_the_replay_of_asynchronous_commits(lab):
         os.truncate('a/filler', os.path.getsize('a/filler') - 100_000), sync('-f', 'a')
         lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log'), eventually(lambda: 'full' in open('a.log').read())
     eventually(lambda: open('a.log').read().count('engine runs') == 2), shows(DB, *range(20))
+
+
+@case
+def an_unreadable_record_of_mounts_stops_no_program_beside_a_daemon(lab):
+    set_up(lab), os.chmod(DB + '-tanist/mounted', 0o666), Program(lab, 'INSERT INTO t VALUES(1)'), shows(B, 1)
