@@ -4,6 +4,7 @@
 #include <map>
 
 #include "failover/core/values/message.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/primary_endpoint.h"
@@ -386,6 +387,11 @@ Refuse Node::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
                       layout_.db + " is a witness and holds no data; add it with --witness"};
     if (!role_.belongs_to(hello.cluster, hello.group))
         return {RefuseCode::other_cluster, "this node belongs to another cluster or group"};
+    if (theirs == ours && role() == Role::primary && hello.node != peer_auth_.identity().key()) {
+        control_.set_notice(Topic::event, printable(hello.name) +
+                                              " has acted as the primary of this epoch, too; fence "
+                                              "one of the two, and set it up again as a replica");
+    }
     if (theirs == ours) return {RefuseCode::not_a_replica, layout_.db + " is a primary itself"};
     if (theirs < ours)
         return {RefuseCode::stale_epoch,

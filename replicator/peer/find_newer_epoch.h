@@ -46,7 +46,7 @@ bool fence_if_rejected(NodeFile& node, const Furthest& heard);
 // An election and a manual primary's boot both take the next epoch. So a leader that has forgotten
 // its voters could boot into the epoch of its successor. Refuses its first start after a boot,
 // unless all members that may lead have answered.
-Status refuse_maybe_deposed(const Layout& layout, const Furthest& heard, bool booted);
+Status refuse_maybe_deposed(const Layout& layout, const Furthest& heard, bool begins_epoch);
 
 // Whether the database has the commits of these records, or can get them.
 using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader> headers,

@@ -428,9 +428,10 @@ Status forget_voters(const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
-    const bool has_led = node.role == Role::primary && has_voters(layout);
+    const bool is_leader = node.role == Role::primary || node.role == Role::fenced;
+    const bool has_led = is_leader && has_voters(layout);
     // The voter's stop has run on_fence, and now no election will run on_promote.
-    if (has_led) TANIST_TRY(replace_file(layout.missed_hook(), {}));
+    if (has_led && node.role == Role::primary) TANIST_TRY(replace_file(layout.missed_hook(), {}));
     const std::string led = has_led ? "has led\n" : "";  // see refuse_maybe_deposed()
     TANIST_TRY(replace_file(layout.forgot_voters(), view_of(led)));
     TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey& self) {

@@ -113,9 +113,10 @@ Status Engine::State::enter(const SqliteApi& api) {
     const bool log_failed = has_log_failed();
     // A power cut loses unsynced records. Those that are not taken back are judged in the replica's
     // session. The databases of a group do not follow their pack, so a group takes none.
-    const bool booted = !node.moved && node.boot != to_string(boot_id_of(layout.directory));
+    const bool is_other_boot = node.boot != to_string(boot_id_of(layout.directory));
+    const bool booted = !node.moved && is_other_boot;
     const Furthest& furthest = options.furthest;
-    TANIST_TRY(refuse_maybe_deposed(layout, furthest, booted));
+    TANIST_TRY(refuse_maybe_deposed(layout, furthest, is_other_boot || log_failed));
     const bool is_own = furthest.end.epoch == node.epoch;
     const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;
     const bool lacks_synced = kept != Lsn(0) && Lsn(control->durable_lsn.load()) > kept &&
