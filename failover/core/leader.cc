@@ -238,6 +238,11 @@ void Leader::on_acknowledged(const Acknowledgement& ack) {
     peer.heard = now_;
     peer.durable = std::max(peer.durable, ack.durable);
     peer.applied = std::max(peer.applied, ack.applied);
+    if (peer.durable >= peer.goal) {
+        peer.keeps_up = peer.goal_at && now_ - *peer.goal_at <= keeps_up_within();
+        peer.goal = committed_.lsn;
+        peer.goal_at = now_;
+    }
     recompute_committed();
 }
 

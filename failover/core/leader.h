@@ -115,6 +115,10 @@ class Leader : NodePart {
         Instant answers_until{0};  // by its last answer to a renewal or a PromiseAsk
         bool has_later_epoch = false;
         Instant suspect_until{0};
+        // What was committed at `goal_at`. Keeps up: it has met the goal before in time.
+        Lsn goal;
+        std::optional<Instant> goal_at;
+        bool keeps_up = false;
     };
     enum class Change { none, storing_weaker, proving, storing };
 
@@ -127,6 +131,9 @@ class Leader : NodePart {
     void recompute_committed();
     bool counts(const NodeKey& node, const Peer& peer) const;  // its acks count for commits
     Lsn replicated() const;
+    Nanos keeps_up_within() const {
+        return std::min(timing_.heartbeat, context_.degrade_after / 2);
+    }
     void maybe_open();
     void set_gate();
     void begin_storing(Policy next, Change change);

@@ -63,10 +63,13 @@ std::vector<NodeKey> Leader::not_storing() const {
     return voters;
 }
 
-// The largest k that the replicas would meet at once.
+// The largest k that the replicas would meet in a moment. While degraded, commits run ahead of the
+// acknowledgements, so a distant replica never has the last one.
 uint8_t Leader::reachable_k() const {
     const auto caught_up = [&](const NodeKey& node) {
-        return peers_.at(node).durable >= committed_.lsn;
+        const Peer& peer = peers_.at(node);
+        return peer.durable >= committed_.lsn ||
+               (peer.keeps_up && now_ - *peer.goal_at <= keeps_up_within());
     };
     return static_cast<uint8_t>(
         std::min<size_t>(std::ranges::count_if(reachable(), caught_up), config_.sync_k));
