@@ -326,7 +326,8 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
     }
     const ActingAsOwner owner(layout.db);
     auto members = TANIST_TRY(read_other_members(layout));
-    const std::string why = why_impossible(rule, static_cast<uint32_t>(members.size()));
+    const auto replicas = std::ranges::count(members, false, &Member::witness);
+    const std::string why = why_impossible(rule, static_cast<uint32_t>(replicas));
     if (!why.empty()) return invalid(why);
     return ok_status();
 }

@@ -383,6 +383,8 @@ void FailoverHost::publish_policy(const failover::NodeView& view) {
     const bool decides = configured > 0 && (leads || !manual());
     const uint32_t k = leads ? view.policy.k : configured;
     control_->founded_confirmations.store(configured + 1);
+    control_->never_degrades.store(start_.list.config.on_unavailable !=
+                                   failover::OnUnavailable::degrade);
     const uint32_t before = control_->confirmations.exchange(decides ? k + 1 : 0);
     if (k < configured && before > configured) ++control_->degradations;
 }

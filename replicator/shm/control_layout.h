@@ -422,7 +422,8 @@ struct ControlBlock {
 
     // What `confirmations` is while the voters have not degraded. 0: an older daemon.
     std::atomic<uint32_t> founded_confirmations;
-    uint8_t reserved6[8];
+    std::atomic<uint32_t> never_degrades;  // 1: the voters were founded without that
+    uint8_t reserved6[4];
     ControlOutdated outdated[63];
     // Replica: the epoch of the record at applied_lsn; stored after that. 0: an older daemon.
     std::atomic<uint64_t> applied_epoch;

@@ -23,8 +23,9 @@ AckRule failing_rule(const Control& control, const CommitPolicy& policy) {
     // The voters see only what is durable.
     const uint32_t enough =
         std::min(control->confirmations - 1, replicas_needed(policy.rule, control->peers));
-    if (policy.rule.level != AckLevel::applied || enough == 0) return {};
-    return {AckLevel::applied, static_cast<uint16_t>(enough), false};
+    const bool is_lowered = policy.rule.level != AckLevel::applied && control->never_degrades == 0;
+    if (is_lowered || enough == 0) return {};
+    return {policy.rule.level, static_cast<uint16_t>(enough), false};
 }
 
 // An order also serves `max_lag`, and a primary whose next connection may wait.
@@ -48,6 +49,10 @@ bool voters_decide(const Control& control) { return control->confirmations.load(
 bool voters_have_degraded(const Control& control) {
     const uint32_t founded = control->founded_confirmations;
     return voters_decide(control) && (founded == 0 || control->confirmations < founded);
+}
+
+void wake_if_no_ack_is_needed(const Control& control) {
+    if (control->confirmations.load(std::memory_order_relaxed) == 1) control.bump_acks(true);
 }
 
 AckRule raised_for_voters(const Control& control, const AckRule& rule) {
@@ -186,7 +191,10 @@ bool is_waived(const Control& control, const AckRule& rule) {
 
 std::optional<AckRule> waived_rule(const Control& control, Instant now) {
     const DegradeOrder order = control->order;
-    return order.given != 0 ? first_beyond(control, order.counts, now) : std::nullopt;
+    if (order.given == 0) return {};
+    // A rule that would degrade by itself is not among those in force.
+    const AckRule own = policy_of_node(control).rule;
+    return own.waits() && is_waived(control, own) ? own : first_beyond(control, order.counts, now);
 }
 
 }  // namespace tanist

@@ -19,6 +19,8 @@ bool voters_decide(const Control& control);
 // many replicas as elections assume. A connection that asks for less than its node keeps its rule.
 AckRule raised_for_voters(const Control& control, const AckRule& rule);
 bool voters_have_degraded(const Control& control);  // true also if an older daemon does not say
+// If the voters have degraded to zero, a commit waits only for its LSN, and nothing else wakes it.
+void wake_if_no_ack_is_needed(const Control& control);
 // True: the voters may lower this policy's number. They know nothing of a higher one.
 bool follows_voters(const Control& control, const CommitPolicy& policy);
 

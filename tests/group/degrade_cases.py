@@ -1,7 +1,11 @@
 """With automatic failover, the voters degrade."""
+import signal
+import timeit
+
 from groups import *
 from network_cases import relay
-from voter_cases import elect, restart_with
+from sync_cases import A, start
+from voter_cases import elect, restart_with, voters
 from witness_cases import DEGRADES, failover, takes_writes
 
 
@@ -89,3 +93,43 @@ def a_rule_above_that_of_the_voters_degrades_once_and_comes_back(lab):
     lab.kill(c)
     assert commit_state(db) == 'unconfirmed' and lab.must('status', b)['commits_confirmed']['degraded'] == 'durable:2'
     db.execute("PRAGMA tanist_ack_timeout='1h'"), commit_state(db), lab.start(c), eventually(lambda: commit_state(db) == 'confirmed')
+
+
+@case
+def the_voters_end_a_degrade_under_load_although_the_replica_is_far(lab):
+    a, b, c = elect(lab, 'abcvw', **DEGRADES).replace('v', '').replace('w', '')
+    lab.must('pause', a), lab.kill(a), relay(lab, b, delay=0.02), lab.start(a), takes_writes(lab, a), lab.streams(a, 2), lab.kill(c)
+    lab.nodes[b].send_signal(signal.SIGSTOP)
+    assert commit_state(db := lab.connect(a + '/x.db')) == 'unconfirmed'
+    lab.nodes[b].send_signal(signal.SIGCONT)
+    assert any(commit_state(db) == 'confirmed' for _ in range(5000))
+
+
+@case
+def a_commit_of_a_degraded_single_database_is_not_slower_than_a_confirmed_one(lab):
+    create(A), lab.must('init', A), pathlib.Path(A + '-tanist/tanist.toml').write_text(''.join(f'{name} = "{value}"\n' for name, value in DEGRADES.items()))
+    start(lab, 'b'), lab.add(A, 'b'), start(lab, 'w', '--witness'), lab.add(A, 'w'), start(lab, 'a', *AUTOMATIC)
+    eventually(lambda: all(voters(lab, node + '/x.db') == 3 for node in 'abw') and failover(lab, A)['gate'] == 'open'), (db := lab.connect(A))
+    median = lambda: sorted(timeit.repeat(lambda: insert(db, 1), number=1, repeat=31))[15]
+    confirmed = median()
+    lab.kill('b'), insert(db, 1)
+    assert median() < 10 * confirmed  # it slept for the poll of 100 ms
+
+
+@case
+def the_status_shows_an_order_that_waives_a_rule_with_degrade(lab):
+    create(A), lab.cluster('abc', **DEGRADES | dict(ack='durable:2')), lab.kill('c'), eventually(lambda: 'error' not in lab.tanist('degrade', 'a'))
+    assert lab.must('status', 'a')['commits_confirmed']['degraded'] == 'durable:2'
+
+
+@case
+def the_status_says_that_commits_fail_if_the_voters_never_degrade(lab):
+    a, b = elect(lab, 'abw', 'durable:majority').replace('w', '')
+    restart_with(lab, b, ack='durable:majority', on_timeout='degrade', ack_timeout='1s')
+    eventually(lambda: 'error' not in lab.tanist('switchover', a, '--to', lab.endpoint(b))), takes_writes(lab, b), lab.kill(a)
+    eventually(lambda: 'commits' in lab.must('status', b)['problems'])
+
+
+@case
+def a_witness_makes_no_rule_possible(lab):
+    assert failure(lab.connect(elect(lab, 'abw', 'durable:1')[0] + '/x.db'), "PRAGMA tanist_ack='durable:2'")

@@ -7,6 +7,7 @@
 #include "replicator/primary/capture/capture_state.h"
 #include "replicator/primary/capture/engine_writes.h"
 #include "replicator/shm/prepare_slot.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 
@@ -123,6 +124,7 @@ Status Capturer::State::append_prepared(uint32_t word) {
     prepared_first = first;
     slot.lsn.store(prepared->lsn.value, std::memory_order_relaxed);
     slot.logged_word.store(word, std::memory_order_release);
+    wake_if_no_ack_is_needed(control);
     return ok_status();
 }
 

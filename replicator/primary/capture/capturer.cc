@@ -4,6 +4,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 
@@ -439,6 +440,7 @@ Status Capturer::State::announce() {
                       point.position == announced.position;
     if (same) return ok_status();
     control.set_captured(point);
+    wake_if_no_ack_is_needed(control);
     announced = point;
     return ok_status();
 }
