@@ -106,6 +106,11 @@ class ShipLoop {
         std::optional<Nanos> round_trip;     // ...in this session
         Nanos shortest_trip = Nanos::max();  // ...and the shortest one
         AckDelay durable, applied;
+        // Not during an operator's degrade, which would end between two slow commits.
+        void forget_delays_if_idle(Lsn end, Instant now) {
+            durable.forget_if_idle(end, now);
+            applied.forget_if_idle(end, now);
+        }
         Instant answered_at{0};
         Instant keeps_place_until{0};  // see why_double()
 

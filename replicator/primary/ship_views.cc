@@ -104,6 +104,7 @@ void ShipLoop::publish_views() {
         if (trip) nearest = std::min(nearest, peer.shortest_trip);
         if (trip) farthest = std::max(farthest, peer.shortest_trip);
         const std::optional<Nanos> acks_in = may_confirm(peer) ? trip : none;
+        if (control_->order.load().given == 0) peer.forget_delays_if_idle(end, now);
         following.durable += peer.durable.step(acks_in, view.durable, history_, now) < timeout;
         following.applied +=
             peer.applied.step(peer.is_held ? none : acks_in, view.applied, history_, now) < timeout;

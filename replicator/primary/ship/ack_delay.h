@@ -24,13 +24,21 @@ class AckDelay {
             const Nanos age = log.behind(Lsn(reached.value - 1), now).age;
             if (age < now - *since_) work_ = std::max(age - *round_trip, Nanos(0));
             reached_ = reached;
+            reached_at_ = now;
         }
         return std::max(*round_trip + work_, log.behind(reached, now).age);
+    }
+
+    // Only a later record corrects the estimate, and none may come while the status has a problem.
+    // So the estimate ends when the replica has had no work for as long as that record took.
+    void forget_if_idle(Lsn end, Instant now) {
+        if (reached_ >= end && now - reached_at_ > work_) work_ = Nanos(0);
     }
 
   private:
     std::optional<Instant> since_;  // it acknowledges
     Lsn reached_;
+    Instant reached_at_;
     Nanos work_{0};  // the share of the replica itself
 };
 

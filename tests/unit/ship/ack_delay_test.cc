@@ -27,3 +27,16 @@ TEST_CASE("ack delay: it follows the link without a commit") {
     CHECK(delay.step(600ms, Lsn(1), log, start + 1610ms) == 610ms);
     CHECK(delay.step(1ms, Lsn(1), log, start + 9s) == 11ms);
 }
+
+TEST_CASE("ack delay: one slow record is forgotten after an idle time of that length") {
+    const Instant start{1};
+    LagHistory log;
+    AckDelay delay;
+    CHECK(delay.step(0s, Lsn(0), log, start) == 0s);
+    log.note(Lsn(1), 100, start + 1s);
+    CHECK(delay.step(0s, Lsn(1), log, start + 11s) == 10s);
+    delay.forget_if_idle(Lsn(1), start + 20s);
+    CHECK(delay.step(0s, Lsn(1), log, start + 20s) == 10s);
+    delay.forget_if_idle(Lsn(1), start + 22s);
+    CHECK(delay.step(0s, Lsn(1), log, start + 22s) == 0s);
+}
