@@ -429,7 +429,7 @@ void DatabaseFile::has_closed() {
     if ((role() != Role::primary && !is_fenced) || !control.nobody_present()) return;
     const uint32_t mine = control->last_closes.fetch_add(1, std::memory_order_seq_cst) + 1;
     const ActingAsOwner owner(layout.db);
-    const bool needs_service = elects || is_fenced;
+    const bool needs_service = elects || control->lease_deadline_ns.load() != 0 || is_fenced;
     engine_started_ns = {};  // there is no later chance to start one
     const LastClose outcome = needs_service || ensure_engine()
                                   ? await_last_close(layout, control, mine, kClosePatience)

@@ -90,7 +90,12 @@ void Elections::take(const MemberSaid& said) {
 void Elections::enter_answers() {
     if (!role_.engine()) return answers_.clear();
     if (answers_.empty()) return;
-    for (const Member& member : other_members()) {
+    // Another node may get the address of a removed one.
+    const std::vector<Member> members = other_members();
+    std::erase_if(answers_, [&](const auto& one) {
+        return std::ranges::count(members, one.first, &Member::endpoint) == 0;
+    });
+    for (const Member& member : members) {
         const auto said = answers_.find(member.endpoint);
         if (said != answers_.end() && member.witness && !said->second.facts.witness)
             site_.control.set_notice(

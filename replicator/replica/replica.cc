@@ -71,6 +71,10 @@ Status Replica::State::open(bool replace) {
     shared.node = TANIST_TRY(set_up_replica(shared.layout, replace));
     shared.identity = TANIST_TRY(load_or_create_identity(shared.layout.identity()));
     shared.control = TANIST_TRY(Control::open(shared.layout.control(), true, false));
+    // A replica also starts anew within its daemon, as after diverged commits were saved.
+    const bool keeps_role =
+        shared.control->role.load() == static_cast<uint32_t>(Role::replica) &&
+        shared.control->engine_pid.load() == static_cast<uint32_t>(process_id());
     shared.control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     shared.control->engine_pid.store(static_cast<uint32_t>(process_id()));
     shared.control->engine_beat_ns.store(boot_now().ns);
@@ -81,7 +85,7 @@ Status Replica::State::open(bool replace) {
     shared.control->apply_delay_ns.store(
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));
     shared.control.reset_problems();
-    shared.control.reset_notices();
+    shared.control.reset_notices(Topic::hook, keeps_role ? shared.control.notice(Topic::hook) : "");
     shared.control.set_archive(ArchiveKind::store, {});
     shared.control.set_archive(ArchiveKind::command, {});
     shared.control.set_unkept_result({});

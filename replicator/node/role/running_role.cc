@@ -92,6 +92,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     start.configured_patterns = site_.options.patterns;
     PeerAuth& keys = site_.host.peer_auth();  // no network thread runs between two roles
     keys.reload();
+    keys.set_inviting(false);  // only a replica would end the invitation
     if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())
         start.settings.commit = commit_policy_of(*config, start.settings.commit);
     start.stands_in = site_.options.stands_in;
@@ -134,6 +135,7 @@ Status RunningRole::start_replica() {
     auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
     replace({.replica = std::move(started)});
     role_.store(Role::replica);
+    is_announced_ = false;
     return ok_status();
 }
 
