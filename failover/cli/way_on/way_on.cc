@@ -59,6 +59,15 @@ bool is_longest(const Asked& best, const std::vector<Asked>& answering) {
     });
 }
 
+// A copy has only what the node has applied. That of a group is made from its pack.
+Json way_to_copy(std::string why, const Asked& best) {
+    if (best.said.whole && best.said.held) return way(why + ", first", best, "hold --release", "");
+    if (!best.said.whole) why += ", at the risk of losing commits that only its files have";
+    if (best.said.whole && best.said.late)
+        why += ", start " + best.name + " without its apply_delay, and when it has applied its log";
+    return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
+}
+
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
                 const Json& failover, const Json& move, bool may_be_removed) {
@@ -100,9 +109,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     if (best.said.role == "witness")
         return {
             {"why", why + ", restore it"}, {"on", "any node"}, {"command", "tanist restore -h"}};
-    if (!best.may_lead || !best.said.whole) {
-        return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
-    }
+    if (!best.may_lead || !best.said.whole) return way_to_copy(why, best);
     if (best.said.late)
         why += " (this ends the lag of " + best.name + "; `tanist backup` there saves that state)";
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
