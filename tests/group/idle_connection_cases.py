@@ -91,14 +91,14 @@ def a_connection_to_a_file_that_was_set_aside_writes_nothing_into_the_next_one(l
 
 @case
 def an_unused_connection_to_a_deleted_database_writes_nothing_into_the_next_one(lab):
-    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='SELECT 1'), os.remove('a/n.db')
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='PRAGMA busy_timeout'), os.remove('a/n.db')
     writes_nothing_into_the_next_database(lab, ask)
     assert removed('b') == [[2]]
 
 
 @case
 def an_unused_connection_to_a_deleted_database_cannot_checkpoint_the_next_one(lab):
-    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='SELECT 1'), os.remove('a/n.db')
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='PRAGMA busy_timeout'), os.remove('a/n.db')
     eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
     create('a/n.db', 1), shows('b/n.db', 1), eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
     eventually(lambda: not os.path.exists('b/n.db-wal')), insert(db := lab.waiting('b/n.db', 'applied:1'), 3)
@@ -108,7 +108,7 @@ def an_unused_connection_to_a_deleted_database_cannot_checkpoint_the_next_one(la
 
 @case
 def an_unused_reader_holds_up_no_commit_of_its_renamed_database(lab):
-    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'file:b/n.db?mode=ro'))('', shown='SELECT 1')
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'file:b/n.db?mode=ro'))('', shown='PRAGMA busy_timeout')
     os.rename('a/n.db', 'a/m.db'), shows('b/m.db', 2), create('a/n.db', 7), shows('b/n.db', 7), ask('')
     insert(lab.waiting('a/m.db', 'applied:1'), 3)
     assert 'restart its readers' in lab.must('status', 'b')['notice']
@@ -137,7 +137,7 @@ def a_writer_of_a_file_that_was_set_aside_is_named(lab):
 
 @case
 def an_unused_connection_to_a_renamed_database_writes_nothing_into_the_next_one(lab):
-    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='SELECT 1'), os.rename('a/n.db', 'a/m.db')
+    create(A), create('a/n.db', 2), lab.cluster(), (ask := connect(lab, 'b/n.db'))('', shown='PRAGMA busy_timeout'), os.rename('a/n.db', 'a/m.db')
     shows('b/m.db', 2), writes_nothing_into_the_next_database(lab, ask)
 
 
@@ -151,6 +151,6 @@ def a_tool_that_reads_a_deleted_database_gets_all_of_it(lab):
 
 @case
 def the_saved_copy_of_an_open_file_keeps_its_mode(lab):
-    create(A), create('a/n.db', 2), lab.cluster(), os.chmod('b/n.db', 0o640), connect(lab, 'b/n.db')('', shown='SELECT 1'), os.remove('a/n.db')
+    create(A), create('a/n.db', 2), lab.cluster(), os.chmod('b/n.db', 0o640), connect(lab, 'b/n.db')('', shown='PRAGMA busy_timeout'), os.remove('a/n.db')
     eventually(lambda: 'n.db was set aside' in lab.must('status', 'b')['notice'])
     assert [os.stat(path).st_mode & 0o777 for path in glob.glob('b/.group-tanist/removed/*.db')] == [0o640]

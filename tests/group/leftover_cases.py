@@ -1,5 +1,6 @@
 """The control block outlives daemons, rules and kinds of failover."""
 from groups import *
+from lock_cases import need_close_that_ignores_the_index
 from sync_cases import A, B, set_up, start
 from voter_cases import elect
 
@@ -68,6 +69,7 @@ def a_node_whose_daemon_died_before_its_election_is_no_primary(lab):
 
 @case
 def no_commit_goes_into_a_wal_that_was_deleted_between_two_engines(lab):
+    need_close_that_ignores_the_index()
     create(A), set_up(lab), insert(db := lab.connect(A), 1), open(A).close()  # this process loses its locks
     lab.stop('a'), subprocess.check_output(['sqlite3', A, 'SELECT * FROM t']), start(lab, 'a')
     assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED

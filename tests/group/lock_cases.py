@@ -168,6 +168,11 @@ def program(lab, path, extension=False):
     return execute
 
 
+def need_close_that_ignores_the_index():
+    if sqlite3.sqlite_version_info >= (3, 51):
+        raise Skipped('this SQLite keeps a WAL while another process uses its wal-index')
+
+
 def single_pair(lab):
     create('a/x.db', 1), lab.must('init', 'a/x.db'), os.mkdir('b')
     lab.serve('b', '--db', 'b/x.db'), lab.add('a/x.db', 'b'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1)
@@ -217,12 +222,14 @@ def a_replicas_stop_keeps_the_snapshot_of_a_reader_that_has_lost_its_lock(lab):
 
 @case
 def a_program_of_the_former_file_is_not_taken_for_one_that_has_lost_its_lock(lab):
+    need_close_that_ignores_the_index()
     single_pair(lab), program(lab, 'a/x.db')('SELECT 1'), create('new.db', 7), os.rename('new.db', 'a/x.db'), shows('b/x.db', 7)
     eventually(lambda: not os.path.exists('a/x.db-wal'))
 
 
 @case
 def a_new_daemon_does_not_share_the_wal_with_a_program_of_the_former_file(lab):
+    need_close_that_ignores_the_index()
     single_pair(lab), program(lab, 'a/x.db')('SELECT 1'), lab.stop('a'), create('new.db', 7), os.rename('new.db', 'a/x.db')
     lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 7), eventually(lambda: not os.path.exists('a/x.db-wal'))
 

@@ -430,8 +430,8 @@ def a_fenced_group_does_not_say_that_it_keeps_comparing(lab):
 
 @case
 def damage_that_the_pack_shares_is_no_difference(lab):
-    create('a/x.db', 1), run('a/x.db', """CREATE INDEX i ON t(v); PRAGMA writable_schema=ON;
-        UPDATE sqlite_master SET sql = 'CREATE INDEX i ON t(-v)' WHERE name = 'i'"""), lab.cluster()
+    create('a/x.db', 1), run('a/x.db', """ALTER TABLE t ADD w; CREATE INDEX i ON t(v); PRAGMA writable_schema=ON;
+        UPDATE sqlite_master SET sql = 'CREATE INDEX i ON t(w)' WHERE name = 'i'"""), lab.cluster()
     done = subprocess.run([lab.build + '/tanist', 'verify', '--deep', 'a'], capture_output=True, text=True)
     assert done.returncode == 1 and 'x.db  integrity_check' in done.stdout and 'DIFFERS' not in done.stdout
 
