@@ -35,6 +35,7 @@ bool is_answer_of(const Member& member, const PolledStatus& said) {
 
 Status Elections::open(const NodeKey& self) {
     self_ = self;
+    log_is_suspect_ = path_exists(site_.layout.suspect());
     // A killed daemon may have left a control block that shows a primary with an open gate.
     site_.control.set_failover("");
     site_.control->paused_in.store(0);
@@ -219,29 +220,6 @@ VotersHave Elections::take_voters(const Voters& voters) {
 
 // -- the host
 
-// A host owns the hard state, and the caller may still need that host. So maintain() replaces it.
-Status Elections::suspect_log() {
-    log_is_suspect_ = true;
-    host_is_misled_ = !manual();
-    return manual() || host_ ? ok_status() : store_suspicion();
-}
-
-// With manual failover, only an operator makes a suspect node the primary, and accepts its log.
-void Elections::end_suspicion_if_repaired() {
-    const bool leads = role_.role() == Role::primary && !site_.host.epoch_guard().votes();
-    if (leads || (role_.replica() && role_.replica()->had_all())) log_is_suspect_ = false;
-}
-
-// A lost hard state stays as it is: its voter is suspect anyway.
-Status Elections::store_suspicion() {
-    TANIST_TRY(
-        amend_hard_state(site_.layout, self_, Epoch(0), [](auto& state) { state.suspect = true; }));
-    log_is_suspect_ = host_is_misled_ = false;
-    note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
-         {{"database", site_.layout.db}});
-    return ok_status();
-}
-
 Status Elections::start() {
     const failover::Config config = TANIST_TRY(config_of(list()));
     if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
@@ -322,9 +300,12 @@ void Elections::take(failover::event::Received& vote) {
 
 Status Elections::start_host() {
     host_started_ = boot_now();
-    const auto log_state = [this, set_back = role_.file().behind] {  // as in read_status()
+    log_is_set_back_ =  // as in read_status()
+        role_.file().behind || TANIST_TRY(stat_if_there(site_.layout.suspect())).bytes != 0;
+    const auto log_state = [this] {
         if (host_is_misled_) return std::optional<failover::LogState>();
-        return set_back && role_.role() == Role::fenced ? failover::LogState{} : role_.log_state();
+        return log_is_set_back_ && role_.role() != Role::primary ? failover::LogState{}
+                                                                 : role_.log_state();
     };
     FailoverStart start{site_.layout,
                         site_.settings,

@@ -38,7 +38,8 @@ class Elections {
     // Marks the hard state as suspect, so that this node helps no candidate that lacks the lost
     // records, too. If a host runs or the node does not vote, the next start() does that.
     Status suspect_log();
-    bool has_suspect_log() const { return log_is_suspect_; }  // and no hard state says so
+    // For an operator's promotion: the log of a primary that was set back counts again.
+    Status accept_own_log();
     bool manual() const { return !site_.host.epoch_guard().votes(); }
     // Manual failover: starts a new host with the current members and role. Stops a running host
     // first.
@@ -173,9 +174,10 @@ class Elections {
     std::atomic<int> votes_queued_{0};
     // The log has lost records, and the running host does not know that. It gets no log meanwhile.
     std::atomic<bool> host_is_misled_{false};
-    RateLimit status_polls_{2s, 4};       // each may hold this thread for a second
-    RateLimit revivals_{2s};              // restarts of the host
-    std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
+    std::atomic<bool> log_is_set_back_{false};  // the host takes the log for empty
+    RateLimit status_polls_{2s, 4};             // each may hold this thread for a second
+    RateLimit revivals_{2s};                    // restarts of the host
+    std::optional<Instant> app_gone_at_;        // nothing: no application has used the primary
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;

@@ -335,7 +335,6 @@ void Node::answer_status_asks() {
     const bool lacks_commits = role_.log_state().value_or(failover::LogState{}).lacks_commits;
     Json status = status_document(layout_);
     status["log_lacks_commits"] = lacks_commits;
-    if (elections_.has_suspect_log()) status["log_lost"] = true;
     if (role_.has_unfinished_promotion() ||
         (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica))
         status["opening"] = true;

@@ -143,6 +143,9 @@ void add_warning(PromotionPlan& plan, const std::string& warning) {
 
 void weigh_own(PromotionPlan& plan, const PolledStatus& own) {
     plan.trusted = is_trusted(own);
+    if (own.is_set_back)
+        plan.unsafe.push_back(
+            "this node was restored to an older state, and a replica has commits that it lacks");
     if (own.late_database.empty()) return;
     add_warning(plan, "a database shows old rows and takes no writes until this ends: " +
                           own.late_database);
@@ -363,8 +366,9 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     const std::optional<failover::AuthorityView> authority = host->view().authority;
     if (authority && authority->serves_another) plan.impossible = kAuthorityServesAnother;
     const size_t all = config.manual() ? members.size() + 1 : config.members.size();
-    count_votes(plan, config, all, granting + (authority && authority->would_elect),
-                std::ranges::count_if(answers, &PolledStatus::suspect));
+    count_votes(
+        plan, config, all, granting + (authority && authority->would_elect),
+        std::ranges::count_if(answers, &PolledStatus::suspect) + (config.manual() && own.suspect));
     own.reached = true;
     answers.push_back(own);
     weigh_degrade(plan, config, end, answers);
@@ -504,6 +508,7 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     const bool forced = asked.force && asked.accept_loss;
     const std::string& word = asked.asserted;
     TANIST_TRY(audit_begun(begun, ", by vote" + (word.empty() ? "" : ", asserted dead: " + word)));
+    TANIST_TRY(elections_.accept_own_log());
     // If a majority answers, it votes by all rules except the data rule. Without a majority, or
     // without replicas for the barrier, the silent voters are removed from the list.
     if (!plan.can_open && !elections_.manual()) {

@@ -3,10 +3,47 @@
 // (election/vote_link.h). They repeat that position in every message to it, and it compares the
 // position with its log before it reads the message. So it neither grants to such a node as a data
 // member, nor is elected by it, while it lacks what that node remembers.
+#include "replicator/election/voter_list.h"
 #include "replicator/node/elections.h"
+#include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
 
 namespace tanist {
+
+// A host owns the hard state, and the caller may still need that host. So maintain() replaces it.
+Status Elections::suspect_log() {
+    log_is_suspect_ = true;
+    host_is_misled_ = !manual();
+    if (manual())
+        return path_exists(site_.layout.suspect()) ? ok_status()
+                                                   : replace_file(site_.layout.suspect(), {});
+    return host_ ? ok_status() : store_suspicion();
+}
+
+// With manual failover, only an operator makes a suspect node the primary, and accepts its log.
+void Elections::end_suspicion_if_repaired() {
+    const bool leads = role_.role() == Role::primary && !site_.host.epoch_guard().votes();
+    if (!log_is_suspect_ || !(leads || (role_.replica() && role_.replica()->had_all()))) return;
+    if (remove_path(site_.layout.suspect())) log_is_suspect_ = log_is_set_back_ = false;
+}
+
+Status Elections::accept_own_log() {
+    if (TANIST_TRY(stat_if_there(site_.layout.suspect())).bytes != 0)
+        TANIST_TRY(replace_file(site_.layout.suspect(), {}));
+    log_is_set_back_ = false;
+    return ok_status();
+}
+
+// A lost hard state stays as it is: its voter is suspect anyway.
+Status Elections::store_suspicion() {
+    TANIST_TRY(
+        amend_hard_state(site_.layout, self_, Epoch(0), [](auto& state) { state.suspect = true; }));
+    TANIST_TRY(remove_path(site_.layout.suspect()));
+    log_is_suspect_ = host_is_misled_ = log_is_set_back_ = false;
+    note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
+         {{"database", site_.layout.db}});
+    return ok_status();
+}
 
 // Most restores also make the directory anew. That shows even if no other voter remembers more.
 Status Elections::suspect_restored_directory(bool votes) {

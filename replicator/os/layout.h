@@ -47,6 +47,7 @@
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
 //   promise       end of this voter's promise to a leader   election/promise_file.h
 //   forgot-voters `members forget-voters` has run           node/elections.h
+//   suspect       manual failover: the log has lost records node/elections.h
 //   voter-logs    how far the other voters had synced       election/vote_link.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
 //   primary       last known endpoint of the primary        config/state/primary_endpoint.h
@@ -143,6 +144,7 @@ struct Layout {
     std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }
     std::string promise() const { return directory + "/promise"; }
+    std::string suspect() const { return directory + "/suspect"; }
     std::string forgot_voters() const { return directory + "/forgot-voters"; }
     std::string voter_logs() const { return directory + "/voter-logs"; }
     std::string canary() const { return directory + "/canary"; }

@@ -210,8 +210,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const auto position = parse_position(text(json, "position"));
     into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
     // A primary that was restored to an older state has reused the positions of its lost records.
-    into.suspect = flag(json, "set_back");
-    if (into.suspect) into.log_end = {};
+    into.suspect = into.is_set_back = flag(json, "set_back") || flag(json, "log_set_back");
+    if (into.is_set_back) into.log_end = {};
     into.durable = Lsn(number(log, "durable"));
     into.applied = Lsn(number(json, "applied"));
     into.late = at(json, "late").is_object();

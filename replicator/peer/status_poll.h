@@ -33,12 +33,13 @@ struct PolledStatus {
     bool held = false;
     double apply_stalled_seconds = 0;  // for so long no due record has reached one of its databases
     bool suspect = false;              // its log may lack confirmed commits
-    bool whole = false;                // its log can bring its database up to log_end
-    bool superseded = false;           // it is about to become a replica
-    bool open = false;                 // it takes writes
-    bool opening = false;              // despite `open`, no writes since its last promotion
-    bool fence_lacks_mark = false;     // programs without the extension may still write
-    bool blocks_election = false;      // its disk fails, and its log may lack its commits
+    bool is_set_back = false;       // a restored primary, also as a replica until it has followed
+    bool whole = false;             // its log can bring its database up to log_end
+    bool superseded = false;        // it is about to become a replica
+    bool open = false;              // it takes writes
+    bool opening = false;           // despite `open`, no writes since its last promotion
+    bool fence_lacks_mark = false;  // programs without the extension may still write
+    bool blocks_election = false;   // its disk fails, and its log may lack its commits
     bool has_unpacked_commits = false;  // a group's files may be ahead of log_end
     bool lacks_commits = false;         // see failover::LogState
     Lsn primary_end;                    // as a replica last heard it

@@ -417,7 +417,9 @@ void ReplicaLoop::publish_view() {
         shared_.damaged.load() || shared_.fsync_failed.load() || shared_.unreadable.load();
     shared_.whole.store(view.whole && !damaged);
     publish_stalls(view.whole, now);
-    const Position& goal = view.primary_end;
+    // A replica that lags steadily never has the present end.
+    if (view.connected && first_end_.epoch != view.primary_end.epoch) first_end_ = view.primary_end;
+    const Position& goal = first_end_;
     if (view.connected && view.whole && goal.epoch == view.epoch &&
         view.end.position.epoch == goal.epoch && view.durable >= goal.lsn) {
         shared_.had_all.store(true);

@@ -73,6 +73,7 @@ class ReplicaLoop {
     Frame frame_;                           // keeps the bytes of the message being handled
     LagHistory history_;                    // of the primary's log
     uint64_t open_session_ = 0;             // whose last heartbeat said that the primary is open
+    Position first_end_;                    // of the primary's log, as first heard in its epoch
     Nanos told_lag_{0};                     // by the last heartbeat
     Stall apply_stall_;
     std::string published_refusal_;

@@ -545,6 +545,8 @@ Json status_document(const Layout& layout) {
         json["role"] = to_string(node->role = Role::fenced);
     }
     if (node->superseded_by.value != 0) json["superseded_by"] = node->superseded_by.value;
+    if (const Result<FileStat> suspect = stat_path(layout.suspect()))
+        json[suspect->bytes == 0 ? "log_lost" : "log_set_back"] = true;
     if (node->behind) {
         json["set_back"] = true;
         add_problem(json, "set_back", set_back_advice(layout));

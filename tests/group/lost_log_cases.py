@@ -3,6 +3,7 @@ import shutil
 import signal
 
 from groups import *
+from member_cases import keyed_cluster
 from voter_cases import elect, voters
 from witness_cases import failover, takes_writes
 
@@ -85,3 +86,46 @@ def a_repeated_forget_voters_lets_a_former_leader_start_alone(lab):
     others = forget_voters_after_a_failover(lab)
     lab.must('members', 'forget-voters', 'a')
     assert ' ready' in start_alone(lab, others)
+
+
+@case
+def a_lost_log_is_still_known_after_a_restart_and_to_its_own_node(lab):
+    create('a/x.db'), lab.cluster('abc', ack='durable:1'), insert(lab.waiting('a/x.db', 'applied:2'), 1), lab.stop('c')
+    lab.stop('b'), lab.start('b', '--apply-delay', '1h'), lab.streams('a', 1), shutil.copytree('b/.group-tanist/log', 'old')
+    insert(lab.waiting('a/x.db'), 2), lab.kill('a', 'b'), shutil.rmtree('b/.group-tanist/log'), os.rename('old', 'b/.group-tanist/log')
+    lab.start('b', '--apply-delay', '1h'), lab.stop('b'), lab.start('b', '--apply-delay', '1h'), lab.start('c')
+    assert all('error' in lab.tanist('promote', node, '--yes', '--degrade') for node in 'cb')
+    assert '--accept-loss' in eventually(lambda: lab.must('status', 'b')['way_on'])['command']
+
+
+def set_back_and_fail_a_promotion(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), lab.start('a')
+    insert(db := lab.waiting('a/x.db', 'applied:1'), 2), db.close(), lab.stop('a'), lab.stop('b')
+    subprocess.run('find a ! -type d -delete && cp -a old/. a', shell=True, check=True), lab.start('a')
+    (db := lab.connect('a/x.db')).executescript('INSERT INTO t VALUES(7); SELECT tanist_position();' * 3), db.close()
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        lab.start('b')
+    eventually(lambda: lab.must('status', 'a').get('set_back')), os.symlink('/b/*/token*', 'fails')
+    assert 'cannot store its vote' in str(lab.tanist('promote', 'b', '--yes'))
+    os.remove('fails'), eventually(lambda: lab.must('status', 'a')['role'] == 'replica')
+
+
+@case
+def a_restored_primary_stays_set_back_after_its_vote(lab):
+    set_back_and_fail_a_promotion(lab)
+    assert 'older state' in lab.tanist('promote', 'a', '--yes')['error']['message']
+    lab.stop('a'), lab.start('a'), lab.must('promote', 'b', '--yes'), shows('a/x.db', 1, 2)
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'b')), insert(lab.waiting('a/x.db'), 3), shows('b/x.db', 1, 2, 3)
+
+
+@case
+def a_replica_that_was_set_back_can_be_forced(lab):
+    set_back_and_fail_a_promotion(lab), lab.kill('b')
+    lab.must('promote', 'a', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('b'), '--yes'), insert(lab.connect('a/x.db'), 8)
+
+
+@case
+def the_way_on_releases_a_hold_before_it_copies_the_last_replica(lab):
+    keyed_cluster(lab, 'a', ack='durable:1'), lab.start('b'), lab.add('a', 'b', '--no-lead'), lab.streams('a'), lab.must('hold', 'b')
+    insert(lab.waiting('a/x.db'), 2), lab.kill('a')
+    assert 'hold --release' in eventually(lambda: lab.must('status', 'b')['way_on'])['command']

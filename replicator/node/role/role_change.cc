@@ -444,7 +444,11 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     next.role = Role::replica;
     next.epoch = std::max(next.epoch, next.superseded_by);
     next.superseded_by = {};
-    next.behind = false;
+    // A vote makes this node a replica, too. If that promotion fails, its log must still not count.
+    if (std::exchange(next.behind, false)) {
+        TANIST_TRY(replace_file(site_.layout.suspect(), view_of("set back\n")));
+        TANIST_TRY(site_.host.suspect_log());
+    }
     TANIST_TRY(role_.write(next));
     site_.control->superseded_by.store(0);
     static_cast<void>(remove_path(site_.layout.changed()));  // or a later gap removes it
