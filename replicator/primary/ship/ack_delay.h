@@ -22,7 +22,11 @@ class AckDelay {
         if (reached != reached_) {
             // A record from before the replica came back says nothing about its speed.
             const Nanos age = log.behind(Lsn(reached.value - 1), now).age;
-            if (age < now - *since_) work_ = std::max(age - *round_trip, Nanos(0));
+            if (age < now - *since_) {
+                // Records that have waited together tell of one delay.
+                if (age < now - reached_at_) earlier_ = last_;
+                work_ = last_ = std::max(age - *round_trip, Nanos(0));
+            }
             reached_ = reached;
             reached_at_ = now;
         }
@@ -30,16 +34,17 @@ class AckDelay {
     }
 
     // Only a later record corrects the estimate, and none may come while the status has a problem.
-    // So the estimate ends when the replica has had no work for as long as that record took.
+    // So a single slow record is forgotten when the replica has had no work for as long as it took.
     void forget_if_idle(Lsn end, Instant now) {
-        if (reached_ >= end && now - reached_at_ > work_) work_ = Nanos(0);
+        if (reached_ >= end && now - reached_at_ > work_) work_ = std::min(work_, earlier_);
     }
 
   private:
     std::optional<Instant> since_;  // it acknowledges
     Lsn reached_;
     Instant reached_at_;
-    Nanos work_{0};  // the share of the replica itself
+    Nanos last_{0}, earlier_{0};  // the last two measurements of `work_`
+    Nanos work_{0};               // the share of the replica itself
 };
 
 }  // namespace tanist

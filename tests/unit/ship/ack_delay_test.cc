@@ -28,7 +28,7 @@ TEST_CASE("ack delay: it follows the link without a commit") {
     CHECK(delay.step(1ms, Lsn(1), log, start + 9s) == 11ms);
 }
 
-TEST_CASE("ack delay: one slow record is forgotten after an idle time of that length") {
+TEST_CASE("ack delay: one slow record is forgotten after an idle time, a second one is not") {
     const Instant start{1};
     LagHistory log;
     AckDelay delay;
@@ -39,4 +39,8 @@ TEST_CASE("ack delay: one slow record is forgotten after an idle time of that le
     CHECK(delay.step(0s, Lsn(1), log, start + 20s) == 10s);
     delay.forget_if_idle(Lsn(1), start + 22s);
     CHECK(delay.step(0s, Lsn(1), log, start + 22s) == 0s);
+    log.note(Lsn(2), 200, start + 30s);
+    CHECK(delay.step(0s, Lsn(2), log, start + 39s) == 9s);
+    delay.forget_if_idle(Lsn(2), start + 99s);
+    CHECK(delay.step(0s, Lsn(2), log, start + 99s) == 9s);
 }
