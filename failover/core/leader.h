@@ -131,9 +131,7 @@ class Leader : NodePart {
     void recompute_committed();
     bool counts(const NodeKey& node, const Peer& peer) const;  // its acks count for commits
     Lsn replicated() const;
-    Nanos keeps_up_within() const {
-        return std::min(timing_.heartbeat, context_.degrade_after / 2);
-    }
+    Nanos keeps_up_within() const { return context_.degrade_after / 2; }
     void maybe_open();
     void set_gate();
     void begin_storing(Policy next, Change change);

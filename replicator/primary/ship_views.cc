@@ -235,7 +235,8 @@ void ShipLoop::rearm_when_caught_up(Nanos round_trip) {
     const auto members = static_cast<uint32_t>(peers_.size());
     if (word == 0 || streaming_peers() < replicas_needed(rule, members)) return rearm_.idle();
     const Lsn reached = confirmed(rule, control_.acks().all(), members);
-    if (!rearm_.step(reached, log_.end().position.lsn, boot_now(), round_trip)) return;
+    const Nanos timeout = policy_of_node(control_).timeout;
+    if (!rearm_.step(reached, log_.end().position.lsn, boot_now(), round_trip, timeout)) return;
     uint32_t expected = word;
     if (!control_->degraded.compare_exchange_strong(expected, 0)) return;
     degraded_logged_ = 0;
@@ -255,7 +256,8 @@ void ShipLoop::narrow_order(ReplicaCounts following, Instant now, Nanos round_tr
                following.applied > order.counts.applied) {
         const AckRule all{AckLevel::durable, following.durable, false};
         const Lsn reached = confirmed(all, control_.acks().all(), control_->peers);
-        if (order_rearm_.step(reached, log_.end().position.lsn, now, round_trip))
+        if (order_rearm_.step(reached, log_.end().position.lsn, now, round_trip,
+                              shortest_timeout(control_, now)))
             next.counts = {std::max(following.durable, order.counts.durable),
                            std::max(following.applied, order.counts.applied)};
     }

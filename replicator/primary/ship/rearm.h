@@ -2,6 +2,7 @@
 // replicas have caught up, so that commits do not stop again at once. Pure.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 
 #include "replicator/base/ids.h"
@@ -14,8 +15,10 @@ class Rearm {
     // `confirmed`: up to where the rule holds now. `end`: the log's end. True: enough replicas have
     // what was the log's end a moment ago. No replica ever has the present end of a log that grows
     // all the time. `round_trip` is that of the farthest replica, which needs longer.
-    bool step(Lsn confirmed, Lsn end, Instant now, Nanos round_trip) {
-        if (target_ && confirmed >= *target_ && now - since_ <= kMoment + 2 * round_trip) {
+    // So does a slow disk: it may take half of the commits' `timeout`.
+    bool step(Lsn confirmed, Lsn end, Instant now, Nanos round_trip, Nanos timeout) {
+        const Nanos moment = std::max(kMoment + 2 * round_trip, std::min(timeout / 2, kStallMax));
+        if (target_ && confirmed >= *target_ && now - since_ <= moment) {
             target_.reset();
             return true;
         }
@@ -30,6 +33,7 @@ class Rearm {
 
   private:
     static constexpr Nanos kMoment = std::chrono::milliseconds(250);
+    static constexpr Nanos kStallMax = std::chrono::seconds(2);  // of the first commit that waits
     std::optional<Lsn> target_;
     Instant since_;
 };
