@@ -60,21 +60,17 @@ struct Replica::State {
     ApplyLoop apply;
     bool stopped = false;
 
-    Status open(bool replace);
+    Status open(bool replace, bool keeps_role);
     Status replace_lost_intent();
     Status check_log();
     Status run();
     Result<Lsn> settled_in_log(Lsn end) const;
 };
 
-Status Replica::State::open(bool replace) {
+Status Replica::State::open(bool replace, bool keeps_role) {
     shared.node = TANIST_TRY(set_up_replica(shared.layout, replace));
     shared.identity = TANIST_TRY(load_or_create_identity(shared.layout.identity()));
     shared.control = TANIST_TRY(Control::open(shared.layout.control(), true, false));
-    // A replica also starts anew within its daemon, as after diverged commits were saved.
-    const bool keeps_role =
-        shared.control->role.load() == static_cast<uint32_t>(Role::replica) &&
-        shared.control->engine_pid.load() == static_cast<uint32_t>(process_id());
     shared.control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     shared.control->engine_pid.store(static_cast<uint32_t>(process_id()));
     shared.control->engine_beat_ns.store(boot_now().ns);
@@ -175,7 +171,7 @@ Result<Lsn> Replica::State::settled_in_log(Lsn end) const {
 // Opening a log checks only some payloads, so the start may find damage in others.
 Result<std::unique_ptr<Replica>> Replica::start(const SqliteApi& api, ReplicaOptions options) {
     auto state = std::make_unique<State>(api, options);
-    TANIST_TRY(state->open(options.replace));
+    TANIST_TRY(state->open(options.replace, options.keeps_role));
     const Status runs = state->run();
     if (runs) return std::unique_ptr<Replica>(new Replica(std::move(state)));
     Log* log = state->shared.log.get();

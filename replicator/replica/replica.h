@@ -23,6 +23,7 @@ struct ReplicaOptions {
     std::string db_path;
     Settings settings;
     bool replace = false;      // overwrite a database that is not a replica
+    bool keeps_role = false;   // this daemon's last role was a replica, too
     RoleHost* host = nullptr;  // lends its link and flock; must outlive the replica
 };
 

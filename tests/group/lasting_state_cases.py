@@ -61,3 +61,10 @@ def on_promote_runs_when_the_lease_of_a_first_time_primary_returns(lab):
     [lab.nodes[node].send_signal(signal.SIGSTOP) for node in 'ac'], eventually(lambda: not failover(lab, 'b')['lease_seconds'])
     os.remove('slow'), eventually(lambda: 'elected: this node' in open('b.log').read())
     [lab.nodes[node].send_signal(signal.SIGCONT) for node in 'ac'], takes_writes(lab, 'b'), eventually(lambda: os.path.exists('b/promoted'))
+
+
+@case
+def a_demotion_ends_the_notice_of_a_failed_on_promote(lab):
+    create(A), lab.cluster('ab', '--on-promote', 'false'), eventually(lambda: 'error' not in lab.tanist('switchover', 'a'))
+    eventually(lambda: lab.must('status', 'b').get('hook_failed')), eventually(lambda: 'error' not in lab.tanist('switchover', 'b'))
+    eventually(lambda: not lab.must('status', 'b').get('hook_failed'))

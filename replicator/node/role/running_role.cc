@@ -114,6 +114,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
         keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     }
     replace({.engine = std::move(started)});
+    was_replica_ = false;
     role_.store(file_.role);
     site_.host.epoch_guard().notify();  // the answers that begin the lease have waited for a log
     return ok_status();
@@ -131,6 +132,7 @@ Status RunningRole::start_replica() {
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
     start.replace = site_.options.replace;
+    start.keeps_role = std::exchange(was_replica_, true);
     start.host = &site_.host;
     auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
     replace({.replica = std::move(started)});

@@ -92,6 +92,7 @@ class RunningRole {
 
   private:
     bool is_announced_ = true;
+    bool was_replica_ = false;      // at the last start of a role
     bool may_be_outdated_ = false;  // after an error, the disk may have a newer file than file_
     // At most one is set.
     struct Running {
