@@ -6,6 +6,7 @@
 #include "failover/core/list_change.h"
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/config/state/audit.h"
+#include "replicator/config/state/suspect.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/role/own_voters.h"
@@ -36,6 +37,8 @@ bool is_answer_of(const Member& member, const PolledStatus& said) {
 Status Elections::open(const NodeKey& self) {
     self_ = self;
     log_is_suspect_ = path_exists(site_.layout.suspect());
+    set_back_in_ = TANIST_TRY(read_set_back(site_.layout)).value;
+    may_be_deposed_ = !is_missing_or_empty(site_.layout.forgot_voters());
     // A killed daemon may have left a control block that shows a primary with an open gate.
     site_.control.set_failover("");
     site_.control->paused_in.store(0);
@@ -300,13 +303,7 @@ void Elections::take(failover::event::Received& vote) {
 
 Status Elections::start_host() {
     host_started_ = boot_now();
-    log_is_set_back_ =  // as in read_status()
-        role_.file().behind || TANIST_TRY(stat_if_there(site_.layout.suspect())).bytes != 0;
-    const auto log_state = [this] {
-        if (host_is_misled_) return std::optional<failover::LogState>();
-        return log_is_set_back_ && role_.role() != Role::primary ? failover::LogState{}
-                                                                 : role_.log_state();
-    };
+    const auto log_state = [this, behind = role_.file().behind] { return log_for_host(behind); };
     FailoverStart start{site_.layout,
                         site_.settings,
                         voters_,
@@ -344,9 +341,12 @@ void Elections::stop(bool for_good) {
 void Elections::maintain(bool busy) {
     site_.control.set_problem(Topic::vote, missing_.empty() ? why_no_vote_ : missing_);
     end_suspicion_if_repaired();
+    if (!busy) accepts_own_log_ = false;
     if (!busy) enter_answers();
     if (!busy) found_voters_when_due();
     if (manual()) {
+        if (may_be_deposed_ && role_.engine() && site_.control->following.load().durable != 0)
+            may_be_deposed_ = !replace_file(site_.layout.forgot_voters(), {});
         if (busy) needed_ = boot_now();
         if (boot_now() - needed_ >= kManualHostStays) stop(false);
         if (!host_ && !why_no_vote_.empty() && revivals_.allows(boot_now()))

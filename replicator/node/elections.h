@@ -38,8 +38,8 @@ class Elections {
     // Marks the hard state as suspect, so that this node helps no candidate that lacks the lost
     // records, too. If a host runs or the node does not vote, the next start() does that.
     Status suspect_log();
-    // For an operator's promotion: the log of a primary that was set back counts again.
-    Status accept_own_log();
+    // An operator promotes this node. Until that command ends, a log that was set back counts.
+    void accept_own_log() { accepts_own_log_ = true; }
     bool manual() const { return !site_.host.epoch_guard().votes(); }
     // Manual failover: starts a new host with the current members and role. Stops a running host
     // first.
@@ -112,6 +112,7 @@ class Elections {
     void revive();
     Status store_suspicion();
     void end_suspicion_if_repaired();
+    std::optional<failover::LogState> log_for_host(bool is_behind) const;  // any thread
     Status suspect_restored_directory(bool votes);
     void suspect_restored_log();
     Status start_host();
@@ -174,10 +175,12 @@ class Elections {
     std::atomic<int> votes_queued_{0};
     // The log has lost records, and the running host does not know that. It gets no log meanwhile.
     std::atomic<bool> host_is_misled_{false};
-    std::atomic<bool> log_is_set_back_{false};  // the host takes the log for empty
-    RateLimit status_polls_{2s, 4};             // each may hold this thread for a second
-    RateLimit revivals_{2s};                    // restarts of the host
-    std::optional<Instant> app_gone_at_;        // nothing: no application has used the primary
+    std::atomic<uint64_t> set_back_in_{0};  // see read_set_back()
+    std::atomic<bool> accepts_own_log_{false};
+    bool may_be_deposed_ = false;         // see refuse_maybe_deposed()
+    RateLimit status_polls_{2s, 4};       // each may hold this thread for a second
+    RateLimit revivals_{2s};              // restarts of the host
+    std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;

@@ -145,7 +145,7 @@ void weigh_own(PromotionPlan& plan, const PolledStatus& own) {
     plan.trusted = is_trusted(own);
     if (own.is_set_back)
         plan.unsafe.push_back(
-            "this node was restored to an older state, and a replica has commits that it lacks");
+            "this node has lost commits that a replica may have, as after a restore");
     if (own.late_database.empty()) return;
     add_warning(plan, "a database shows old rows and takes no writes until this ends: " +
                           own.late_database);
@@ -508,7 +508,7 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     const bool forced = asked.force && asked.accept_loss;
     const std::string& word = asked.asserted;
     TANIST_TRY(audit_begun(begun, ", by vote" + (word.empty() ? "" : ", asserted dead: " + word)));
-    TANIST_TRY(elections_.accept_own_log());
+    elections_.accept_own_log();
     // If a majority answers, it votes by all rules except the data rule. Without a majority, or
     // without replicas for the barrier, the silent voters are removed from the list.
     if (!plan.can_open && !elections_.manual()) {

@@ -3,6 +3,7 @@
 // (election/vote_link.h). They repeat that position in every message to it, and it compares the
 // position with its log before it reads the message. So it neither grants to such a node as a data
 // member, nor is elected by it, while it lacks what that node remembers.
+#include "replicator/config/state/suspect.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/node/elections.h"
 #include "replicator/os/notes.h"
@@ -14,24 +15,28 @@ namespace tanist {
 Status Elections::suspect_log() {
     log_is_suspect_ = true;
     host_is_misled_ = !manual();
-    if (manual())
-        return path_exists(site_.layout.suspect()) ? ok_status()
-                                                   : replace_file(site_.layout.suspect(), {});
-    return host_ ? ok_status() : store_suspicion();
+    if (!manual()) return host_ ? ok_status() : store_suspicion();
+    set_back_in_ = TANIST_TRY(read_set_back(site_.layout)).value;
+    return keep_suspect(site_.layout, Epoch(0));
 }
 
 // With manual failover, only an operator makes a suspect node the primary, and accepts its log.
 void Elections::end_suspicion_if_repaired() {
     const bool leads = role_.role() == Role::primary && !site_.host.epoch_guard().votes();
     if (!log_is_suspect_ || !(leads || (role_.replica() && role_.replica()->had_all()))) return;
-    if (remove_path(site_.layout.suspect())) log_is_suspect_ = log_is_set_back_ = false;
+    if (!remove_path(site_.layout.suspect())) return;
+    log_is_suspect_ = false;
+    set_back_in_ = 0;
 }
 
-Status Elections::accept_own_log() {
-    if (TANIST_TRY(stat_if_there(site_.layout.suspect())).bytes != 0)
-        TANIST_TRY(replace_file(site_.layout.suspect(), {}));
-    log_is_set_back_ = false;
-    return ok_status();
+// A log that was set back counts as empty, as in read_status().
+std::optional<failover::LogState> Elections::log_for_host(bool is_behind) const {
+    if (host_is_misled_) return {};
+    if (is_behind && role_.role() == Role::fenced) return failover::LogState{};
+    const std::optional<failover::LogState> log = role_.log_state();
+    const bool is_set_back =
+        log && set_back_in_ != 0 && log->end.position.epoch.value <= set_back_in_;
+    return is_set_back && !accepts_own_log_ ? failover::LogState{} : log;
 }
 
 // A lost hard state stays as it is: its voter is suspect anyway.
@@ -39,7 +44,8 @@ Status Elections::store_suspicion() {
     TANIST_TRY(
         amend_hard_state(site_.layout, self_, Epoch(0), [](auto& state) { state.suspect = true; }));
     TANIST_TRY(remove_path(site_.layout.suspect()));
-    log_is_suspect_ = host_is_misled_ = log_is_set_back_ = false;
+    log_is_suspect_ = host_is_misled_ = false;
+    set_back_in_ = 0;
     note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
          {{"database", site_.layout.db}});
     return ok_status();

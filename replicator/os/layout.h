@@ -47,7 +47,7 @@
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
 //   promise       end of this voter's promise to a leader   election/promise_file.h
 //   forgot-voters `members forget-voters` has run           node/elections.h
-//   suspect       manual failover: the log has lost records node/elections.h
+//   suspect       manual failover: the log has lost records config/state/suspect.h
 //   voter-logs    how far the other voters had synced       election/vote_link.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
 //   primary       last known endpoint of the primary        config/state/primary_endpoint.h

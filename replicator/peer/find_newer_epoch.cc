@@ -89,7 +89,8 @@ bool fence_if_rejected(NodeFile& node, const Furthest& heard) {
 
 Status refuse_maybe_deposed(const Layout& layout, const Furthest& heard, bool begins_epoch) {
     if (TANIST_TRY(stat_if_there(layout.forgot_voters())).bytes == 0) return ok_status();
-    if (!begins_epoch || heard.silent.empty()) return replace_file(layout.forgot_voters(), {});
+    if (heard.silent.empty()) return replace_file(layout.forgot_voters(), {});
+    if (!begins_epoch) return ok_status();
     return refused("this node has booted since it led, and " + heard.silent.front().endpoint +
                    " may have been elected meanwhile; start that member first, or if no member "
                    "has led since, repeat: tanist members forget-voters " +

@@ -44,8 +44,8 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
 bool fence_if_rejected(NodeFile& node, const Furthest& heard);
 
 // An election and a manual primary's boot both take the next epoch. So a leader that has forgotten
-// its voters could boot into the epoch of its successor. Refuses its first start after a boot,
-// unless all members that may lead have answered.
+// its voters could boot into the epoch of its successor. Until a replica has followed that node,
+// this refuses a new epoch, unless all members that may lead have answered.
 Status refuse_maybe_deposed(const Layout& layout, const Furthest& heard, bool begins_epoch);
 
 // Whether the database has the commits of these records, or can get them.

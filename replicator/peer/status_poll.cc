@@ -194,6 +194,11 @@ void read_archive(const Json& json, PolledStatus& into) {
     into.log_first = Lsn(first != 0 ? first : number(at(json, "log"), "end") + 1);
 }
 
+bool is_set_back(const Json& status, Epoch of_log) {
+    return flag(status, "set_back") ||
+           (status.contains("set_back_in") && of_log.value <= number(status, "set_back_in"));
+}
+
 }  // namespace
 
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
@@ -210,7 +215,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const auto position = parse_position(text(json, "position"));
     into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
     // A primary that was restored to an older state has reused the positions of its lost records.
-    into.suspect = into.is_set_back = flag(json, "set_back") || flag(json, "log_set_back");
+    into.suspect = into.is_set_back = is_set_back(json, into.log_end.epoch);
     if (into.is_set_back) into.log_end = {};
     into.durable = Lsn(number(log, "durable"));
     into.applied = Lsn(number(json, "applied"));

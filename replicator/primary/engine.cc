@@ -4,6 +4,7 @@
 #include <atomic>
 
 #include "replicator/config/commit_settings.h"
+#include "replicator/config/state/suspect.h"
 #include "replicator/group/packer/packer.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
@@ -228,6 +229,7 @@ Status Engine::State::unless_following(Status checked) {
     if (checked || checked.error().code != Errc::corrupt || !follows) return checked;
     note(NoteLevel::warning, "the database has lost commits; the new primary will repair it",
          {{"database", layout.db}});
+    if (options.elected && !has_voters(layout)) TANIST_TRY(keep_suspect(layout, node.epoch));
     return options.elected ? options.host->suspect_log() : ok_status();
 }
 

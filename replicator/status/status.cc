@@ -12,6 +12,7 @@
 #include "replicator/config/state/diverged.h"
 #include "replicator/config/state/moves.h"
 #include "replicator/config/state/primary_endpoint.h"
+#include "replicator/config/state/suspect.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/removal.h"
 #include "replicator/members/setup.h"
@@ -545,8 +546,9 @@ Json status_document(const Layout& layout) {
         json["role"] = to_string(node->role = Role::fenced);
     }
     if (node->superseded_by.value != 0) json["superseded_by"] = node->superseded_by.value;
-    if (const Result<FileStat> suspect = stat_path(layout.suspect()))
-        json[suspect->bytes == 0 ? "log_lost" : "log_set_back"] = true;
+    if (path_exists(layout.suspect())) json["log_lost"] = true;
+    if (const auto in = read_set_back(layout); in && in->value != 0)
+        json["set_back_in"] = in->value;
     if (node->behind) {
         json["set_back"] = true;
         add_problem(json, "set_back", set_back_advice(layout));

@@ -4,6 +4,7 @@ import signal
 
 from groups import *
 from member_cases import keyed_cluster
+from sync_cases import A, B, start
 from voter_cases import elect, voters
 from witness_cases import failover, takes_writes
 
@@ -56,12 +57,12 @@ def no_manual_promotion_counts_a_groups_replica_that_has_lost_its_log(lab):
     assert 'error' in lab.tanist('promote', 'c', '--yes', '--degrade')
 
 
-def forget_voters_after_a_failover(lab):
+def forget_voters_after_a_failover(lab, boots=True):
     """Returns the successor of a, and the third node. Both run."""
     lab.own_machine('a')
     if elect(lab, 'abc', 'durable:1')[0] != 'a':
         raise Skipped('the founder has lost its lead')
-    lab.streams('a', 2), subprocess.run(['sync', '-f', 'a']), lab.cut_power('a')
+    lab.streams('a', 2), subprocess.run(['sync', '-f', 'a']), (lab.cut_power if boots else lab.kill)('a')
     c = 'bc'.replace(b := lab.leader(), '')
     lab.stop(c), lab.stop(b), [lab.must('members', 'forget-voters', node) for node in 'abc']
     lab.options = ()
@@ -113,7 +114,7 @@ def set_back_and_fail_a_promotion(lab):
 @case
 def a_restored_primary_stays_set_back_after_its_vote(lab):
     set_back_and_fail_a_promotion(lab)
-    assert 'older state' in lab.tanist('promote', 'a', '--yes')['error']['message']
+    assert 'has lost commits' in lab.tanist('promote', 'a', '--yes')['error']['message']
     lab.stop('a'), lab.start('a'), lab.must('promote', 'b', '--yes'), shows('a/x.db', 1, 2)
     eventually(lambda: 'error' not in lab.tanist('switchover', 'b')), insert(lab.waiting('a/x.db'), 3), shows('b/x.db', 1, 2, 3)
 
@@ -129,3 +130,58 @@ def the_way_on_releases_a_hold_before_it_copies_the_last_replica(lab):
     keyed_cluster(lab, 'a', ack='durable:1'), lab.start('b'), lab.add('a', 'b', '--no-lead'), lab.streams('a'), lab.must('hold', 'b')
     insert(lab.waiting('a/x.db'), 2), lab.kill('a')
     assert 'hold --release' in eventually(lambda: lab.must('status', 'b')['way_on'])['command']
+
+
+@case
+def a_failed_forced_promotion_leaves_its_node_set_back(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        set_back_and_fail_a_promotion(lab)
+    os.symlink('/a/*/token*', 'fails')
+    assert 'error' in lab.tanist('promote', 'a', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('b'), '--yes')
+    os.remove('fails'), eventually(lambda: 'error' not in lab.tanist('promote', 'b', '--yes')), shows('a/x.db', 1, 2)
+
+
+@case
+def a_node_that_was_set_back_counts_with_the_first_commit_of_its_successor(lab):
+    set_back_and_fail_a_promotion(lab), (mark := open('a/.group-tanist/suspect', 'rb').read())
+    lab.must('promote', 'b', '--yes'), insert(lab.waiting('b/x.db'), 3), lab.kill('a', 'b')
+    open('a/.group-tanist/suspect', 'wb').write(mark), lab.start('a')  # as if the kill had come before its removal
+    assert 'as after a restore' not in str(lab.tanist('promote', 'a', '--dry-run'))
+
+
+def three_single_nodes(lab):
+    create(A), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('ack = "durable:1"\n')
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        [(start(lab, node), lab.add(A, node)) for node in 'bc']
+    start(lab, 'a'), shows(B), shows('c/x.db')
+
+
+def returns_after_a_failed_promotion(lab):
+    os.symlink('/b/*/token*', 'fails')
+    assert 'error' in lab.tanist('promote', B, '--yes')
+    os.remove('fails'), start(lab, 'a')
+    assert 'error' in lab.tanist('promote', A, '--yes')
+    eventually(lambda: 'error' not in lab.tanist('promote', B, '--yes')), shows(A, 1)
+
+
+@case
+def a_primary_that_has_lost_its_wal_does_not_outrank_a_failed_candidate(lab):
+    three_single_nodes(lab), lab.program(A, "PRAGMA tanist_ack='applied:2'; INSERT INTO t VALUES(1)"), (program := lab.processes[-1])
+    lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal'), returns_after_a_failed_promotion(lab)
+
+
+@case
+def a_restored_primary_does_not_outrank_a_failed_candidate(lab):
+    three_single_nodes(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), start(lab, 'a')
+    insert(db := lab.waiting(A, 'applied:2'), 1), db.close(), lab.kill('a')
+    subprocess.run('find a ! -type d -delete && cp -a old/. a', shell=True, check=True), run(A, 'INSERT INTO t VALUES(7)')
+    returns_after_a_failed_promotion(lab)
+
+
+@case
+def a_start_that_hears_nobody_does_not_clear_a_former_leader(lab):
+    others = forget_voters_after_a_failover(lab, boots=False)
+    [lab.stop(node) for node in others]
+    assert ' ready' in start_alone(lab, '')
+    subprocess.run(['sync', '-f', 'a']), lab.cut_power('a')
+    assert not start_alone(lab, '')

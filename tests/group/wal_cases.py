@@ -2,6 +2,7 @@
 import signal
 
 from groups import *
+from lock_cases import need_close_that_ignores_the_index
 from limit_cases import single_pair
 
 DB = 'a/x.db'
@@ -91,6 +92,7 @@ def no_commit_is_confirmed_in_a_wal_that_another_program_has_deleted(lab):
 
 @case
 def a_new_connection_knows_that_its_process_maps_a_deleted_index(lab):
+    need_close_that_ignores_the_index()
     create('a/x.db'), lab.cluster(), insert(pooled := lab.waiting('a/x.db'), 1), open('a/x.db').close()
     subprocess.check_output(['sqlite3', 'a/x.db', 'SELECT * FROM t']), lab.program('a/x.db', 'SELECT * FROM t')
     assert failure(lab.waiting('a/x.db'), 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED
@@ -98,6 +100,7 @@ def a_new_connection_knows_that_its_process_maps_a_deleted_index(lab):
 
 @case
 def a_forked_child_knows_that_it_maps_a_deleted_index(lab):
+    need_close_that_ignores_the_index()
     create('a/x.db'), lab.cluster(), insert(kept := lab.waiting('a/x.db'), 1), open('a/x.db').close()
     subprocess.check_output(['sqlite3', 'a/x.db', 'SELECT * FROM t']), lab.program('a/x.db', 'SELECT * FROM t')
     if (child := os.fork()) == 0:

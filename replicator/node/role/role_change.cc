@@ -4,12 +4,14 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/led.h"
+#include "replicator/config/state/suspect.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/peer/start_checks.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/status/advice.h"
@@ -91,6 +93,20 @@ Superseded own_vote(const Site& site) {
     return {guard.votes() ? Epoch(0) : guard.promised(), "a vote of this node"};
 }
 
+// A mere vote makes a primary a replica. If that promotion fails, the node's log must not count.
+Status keep_set_back(const Site& site, Epoch epoch) {
+    TANIST_TRY(keep_suspect(site.layout, epoch));
+    return site.host.suspect_log();
+}
+
+// True if a member has more records of this log's last epoch. A damaged log is set aside later.
+bool is_behind(const Site& site, Position furthest) {
+    const Result<LogOptions> options = log_options(site.layout, site.settings);
+    if (!options) return false;
+    const Result<LogWalk> own = walk_log(site.layout.log(), options->cipher, false, {});
+    return own && furthest.epoch == own->end.position.epoch && furthest > own->end.position;
+}
+
 }  // namespace
 
 // -- the start
@@ -110,7 +126,12 @@ Status RoleChange::start() {
         auto news =
             TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest));
         // If this node votes, a higher epoch takes effect only with its token.
-        if (news && !site_.host.epoch_guard().votes()) return demote(*news);
+        if (news && !site_.host.epoch_guard().votes()) {
+            // The engine would append other records in the place of those that this node lacks.
+            if (furthest.end.epoch == role_.file().epoch && is_behind(site_, furthest.end))
+                TANIST_TRY(keep_set_back(site_, role_.file().epoch));
+            return demote(*news);
+        }
         // If a member has records of a later epoch, this node will follow.
         if (furthest.end.epoch <= role_.file().epoch)
             TANIST_TRY(check_database_is_there(site_.layout, site_.settings, site_.control));
@@ -444,11 +465,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     next.role = Role::replica;
     next.epoch = std::max(next.epoch, next.superseded_by);
     next.superseded_by = {};
-    // A vote makes this node a replica, too. If that promotion fails, its log must still not count.
-    if (std::exchange(next.behind, false)) {
-        TANIST_TRY(replace_file(site_.layout.suspect(), view_of("set back\n")));
-        TANIST_TRY(site_.host.suspect_log());
-    }
+    if (std::exchange(next.behind, false)) TANIST_TRY(keep_set_back(site_, role_.file().epoch));
     TANIST_TRY(role_.write(next));
     site_.control->superseded_by.store(0);
     static_cast<void>(remove_path(site_.layout.changed()));  // or a later gap removes it

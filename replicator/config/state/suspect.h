@@ -1,0 +1,27 @@
+// The file `suspect`. With manual failover, it says that this node's log has lost records. The file
+// ends when the node has all records of a primary again, or leads.
+//
+// A primary that was set back has put other records into the place of the lost ones. Its file names
+// that epoch. The log counts as empty until it ends in a later one.
+#pragma once
+
+#include "replicator/base/ids.h"
+#include "replicator/os/file.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+// Zero: the node was not set back. Errors: those of read_file().
+inline Result<Epoch> read_set_back(const Layout& layout) {
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.suspect(), 4096));
+    return Epoch(bytes.size() == sizeof(uint64_t) ? ByteReader(bytes).u64() : 0);
+}
+
+// Durable on return. `set_back_in` may be zero.
+inline Status keep_suspect(const Layout& layout, Epoch set_back_in) {
+    Bytes bytes;
+    ByteWriter(bytes).u64(std::max(set_back_in, TANIST_TRY(read_set_back(layout))).value);
+    return replace_file(layout.suspect(), bytes);
+}
+
+}  // namespace tanist
