@@ -22,6 +22,10 @@ Nanos patience_of(const MemberList& list, const Settings& settings) {
 
 }  // namespace
 
+Position Furthest::expected_of(const Layout& layout, const NodeFile& self) const {
+    return !self.moved && self.boot != to_string(boot_id_of(layout.directory)) ? synced : end;
+}
+
 bool are_members_far(const MemberList& list, const Settings& settings) {
     const Result<failover::Config> voters = config_of(list);
     return settings.failover.profile == FailoverSettings::Profile::wan ||

@@ -28,6 +28,9 @@ struct Furthest {
     // This node was moved, or runs at a place that it has not recorded (Viewer::engine).
     bool is_moved = false;
     std::vector<PolledStatus> silent;  // members that may lead, and gave no status
+
+    // What this node's log must have, unless it was restored. A power cut takes unsynced records.
+    Position expected_of(const Layout& layout, const NodeFile& self) const;
 };
 
 // True if this node or its voters have failover_profile = "wan".

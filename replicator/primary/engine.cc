@@ -119,7 +119,7 @@ Status Engine::State::enter(const SqliteApi& api) {
     const Furthest& furthest = options.furthest;
     TANIST_TRY(refuse_maybe_deposed(layout, furthest, is_other_boot || log_failed));
     const bool is_own = furthest.end.epoch == node.epoch;
-    const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;
+    const bool was_restored = furthest.expected_of(layout, node) > log->end().position;
     const bool lacks_synced = kept != Lsn(0) && Lsn(control->durable_lsn.load()) > kept &&
                               control->peers != 0 && !options.database_is_at_log_end;
     const bool behind = !options.elected && !log_failed && (was_restored || lacks_synced);

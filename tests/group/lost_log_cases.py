@@ -185,3 +185,15 @@ def a_start_that_hears_nobody_does_not_clear_a_former_leader(lab):
     assert ' ready' in start_alone(lab, '')
     subprocess.run(['sync', '-f', 'a']), lab.cut_power('a')
     assert not start_alone(lab, '')
+
+
+@case
+def a_power_cut_does_not_make_a_primary_set_back(lab):
+    lab.own_machine('a')
+    three_single_nodes(lab), lab.stop('a')
+    with lab.failing_disk(LOG_SYNCS_HANG='hang'):
+        start(lab, 'a')
+    lab.program(A, 'INSERT INTO t VALUES(0)'), subprocess.run(['sync', '-f', 'a']), open('hang', 'w').close()
+    lab.program(A, "PRAGMA tanist_ack='received:2'; INSERT INTO t VALUES(1)"), shows(B, 0, 1), lab.cut_power('a'), os.remove('hang')
+    os.symlink('/b/*/token*', 'fails'), lab.tanist('promote', B, '--yes'), os.remove('fails'), start(lab, 'a')
+    assert (status := lab.must('status', A))['role'] == 'replica' and 'set_back_in' not in status

@@ -19,8 +19,10 @@ inline Result<Epoch> read_set_back(const Layout& layout) {
 
 // Durable on return. `set_back_in` may be zero.
 inline Status keep_suspect(const Layout& layout, Epoch set_back_in) {
+    if (set_back_in <= TANIST_TRY(read_set_back(layout)) && path_exists(layout.suspect()))
+        return ok_status();  // the disk may be full
     Bytes bytes;
-    ByteWriter(bytes).u64(std::max(set_back_in, TANIST_TRY(read_set_back(layout))).value);
+    if (set_back_in != Epoch(0)) ByteWriter(bytes).u64(set_back_in.value);
     return replace_file(layout.suspect(), bytes);
 }
 

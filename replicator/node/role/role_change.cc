@@ -99,10 +99,12 @@ Status keep_set_back(const Site& site, Epoch epoch) {
     return site.host.suspect_log();
 }
 
-// True if a member has more records of this log's last epoch. A damaged log is set aside later.
-bool is_behind(const Site& site, Position furthest) {
+// True if a member has records of this log's last epoch that the log has lost. The engine would
+// append others in their place. A damaged log is set aside later.
+bool is_behind(const Site& site, const NodeFile& node, const Furthest& heard) {
+    const Position furthest = heard.expected_of(site.layout, node);
     const Result<LogOptions> options = log_options(site.layout, site.settings);
-    if (!options) return false;
+    if (furthest.epoch != node.epoch || !options) return false;
     const Result<LogWalk> own = walk_log(site.layout.log(), options->cipher, false, {});
     return own && furthest.epoch == own->end.position.epoch && furthest > own->end.position;
 }
@@ -126,12 +128,8 @@ Status RoleChange::start() {
         auto news =
             TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest));
         // If this node votes, a higher epoch takes effect only with its token.
-        if (news && !site_.host.epoch_guard().votes()) {
-            // The engine would append other records in the place of those that this node lacks.
-            if (furthest.end.epoch == role_.file().epoch && is_behind(site_, furthest.end))
-                TANIST_TRY(keep_set_back(site_, role_.file().epoch));
-            return demote(*news);
-        }
+        if (news && !site_.host.epoch_guard().votes())
+            return demote(*news, is_behind(site_, role_.file(), furthest));
         // If a member has records of a later epoch, this node will follow.
         if (furthest.end.epoch <= role_.file().epoch)
             TANIST_TRY(check_database_is_there(site_.layout, site_.settings, site_.control));
@@ -321,7 +319,7 @@ void RoleChange::supersede(const Superseded& news) {
 
 // A primary with a higher epoch exists: stops all writes and becomes a replica. After a crash the
 // next start continues here.
-Status RoleChange::demote(const Superseded& news) {
+Status RoleChange::demote(const Superseded& news, bool was_set_back) {
     // After a reboot no process writes yet, and the engine first compares the database with its
     // log.
     const auto shown = static_cast<Role>(site_.control->role.load());
@@ -334,6 +332,7 @@ Status RoleChange::demote(const Superseded& news) {
               {"newer", std::to_string(news.epoch.value)},
               {"by", news.by}});
     }
+    if (was_set_back) TANIST_TRY(keep_set_back(site_, role_.file().epoch));
     TANIST_TRY(give_up(news.epoch));
     if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);
     TANIST_TRY(become_replica(std::nullopt));
