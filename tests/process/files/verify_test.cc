@@ -138,8 +138,8 @@ TEST_CASE("verify: --deep finds a damaged index that all nodes have") {
     CHECK(pair.run("verify app.db --deep").says("integrity_check: ok"));
     StockSqlite(pair.primary)
         .must(
-            "CREATE INDEX i ON t(x); PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = "
-            "'CREATE INDEX i ON t(x) WHERE x > 5' WHERE name = 'i'");
+            "CREATE INDEX i ON t(x) WHERE x > 5; PRAGMA writable_schema=ON; UPDATE sqlite_schema "
+            "SET sql = 'CREATE INDEX i ON t(x)' WHERE name = 'i'");
     const Outcome verified = pair.run("verify app.db --deep");
     CHECK_MESSAGE(verified.code == 1, verified.text);
     CHECK(verified.says("equal"));
