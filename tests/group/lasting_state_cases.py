@@ -36,7 +36,9 @@ def a_connection_from_before_the_voters_closes_without_a_gap(lab):
 def a_witness_at_the_address_of_a_removed_replica_is_not_called_a_replica(lab):
     a, _, _, d = elect(lab, 'abcd', 'durable:1')
     lab.must('pause', a), lab.must('members', 'remove', a, d), lab.stop(d), shutil.rmtree(d)
-    lab.start(d, '--witness'), lab.must('members', 'add', a, lab.endpoint(d), '--name', d, '--witness'), lab.must('resume', a)
+    lab.start(d, '--witness'), lab.must('members', 'add', a, lab.endpoint(d), '--name', d, '--witness')
+    until = time.monotonic() + 4  # no event shows that the primary has looked at the old answer
+    eventually(lambda: 'is a replica' in lab.must('status', a)['notice'] or time.monotonic() > until)
     assert 'is a replica' not in lab.must('status', a)['notice']
 
 
