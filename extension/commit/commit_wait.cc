@@ -103,8 +103,8 @@ bool CommitWait::may_degrade(const Control& control) const {
     return policy_.on_timeout == OnTimeout::degrade && !voters_decide(control);
 }
 
-// The node's rule may need more replicas than the voters know of. They do not degrade for those, so
-// the committer does, down to their number. `deadline` is that of deadline_from().
+// True if the commit may pass with the voters' k. If the node's rule needs more than k, the voters
+// never degrade for it, so the commit first waits its timeout. `deadline`: from deadline_from().
 bool CommitWait::takes_voters_number(const Control& control, Instant deadline) const {
     if (!follows_voters(control, policy_)) return false;
     return voters_have_degraded(control) || is_given_up(control, control->degraded, policy_.rule) ||

@@ -115,7 +115,7 @@ class Leader : NodePart {
         Instant answers_until{0};  // by its last answer to a renewal or a PromiseAsk
         bool has_later_epoch = false;
         Instant suspect_until{0};
-        // What was committed at `goal_at`. Keeps up: it has met the goal before in time.
+        // `goal`: the committed LSN at `goal_at`. `keeps_up`: the peer met its last goal in time.
         Lsn goal;
         std::optional<Instant> goal_at;
         bool keeps_up = false;

@@ -5,7 +5,7 @@
 
 namespace tanist {
 
-// One bad read is not taken for damage, so a new reader, which has cached nothing, repeats it.
+// One bad read is not taken for damage. A new reader has cached nothing, and repeats that read.
 // Other records may be damaged too, and a search for them would take too long. So all records are
 // put in doubt.
 Status Log::check(Lsn from, Lsn last) {

@@ -36,7 +36,7 @@ class Elections {
     Status open(const NodeKey& self);
     Status start();
     // Marks the hard state as suspect, so that this node helps no candidate that lacks the lost
-    // records, too. If a host runs or the node does not vote, the next start() does that.
+    // records, too. If a host runs, maintain() does that. A manual node writes `suspect`.
     Status suspect_log();
     // An operator promotes this node. Until that command ends, a log that was set back counts.
     void accept_own_log() { accepts_own_log_ = true; }
@@ -173,7 +173,7 @@ class Elections {
     std::vector<Member> started_with_;     // the members of that host
     bool has_got_message_ = false;         // that host, from another voter
     std::atomic<int> votes_queued_{0};
-    // The log has lost records, and the running host does not know that. It gets no log meanwhile.
+    // The log has lost records, and the hard state does not say so yet. The host then gets no log.
     std::atomic<bool> host_is_misled_{false};
     std::atomic<uint64_t> set_back_in_{0};  // see read_set_back()
     std::atomic<bool> accepts_own_log_{false};

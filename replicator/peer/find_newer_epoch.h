@@ -29,7 +29,7 @@ struct Furthest {
     bool is_moved = false;
     std::vector<PolledStatus> silent;  // members that may lead, and gave no status
 
-    // What this node's log must have, unless it was restored. A power cut takes unsynced records.
+    // This node's log reaches this position, unless it was restored. A boot takes unsynced records.
     Position expected_of(const Layout& layout, const NodeFile& self) const;
 };
 

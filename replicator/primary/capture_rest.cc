@@ -144,7 +144,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
 }
 
 // A program that has the former file open shares the wal-index, until a rest deletes the index.
-// A new engine cannot see the locks on that file. It sees a user of the index that has none here.
+// A new engine cannot see the former file's locks. Its sign is a used index and an unlocked file.
 void CaptureLoop::doubt_index_if_replaced(const FileStat& file) {
     const uint64_t seen = control_->primary_file.inode.load();
     if (seen == 0 || seen == file.inode || !is_index_used_by_others(options_.layout.db)) return;

@@ -420,9 +420,9 @@ struct ControlBlock {
     // The engine's notice of its death (os/death_notice.h).
     std::atomic<uint32_t> engine_life;
 
-    // What `confirmations` is while the voters have not degraded. 0: an older daemon.
+    // The value of `confirmations` before any degrade. 0: the daemon is an older one.
     std::atomic<uint32_t> founded_confirmations;
-    std::atomic<uint32_t> never_degrades;  // 1: the voters were founded without that
+    std::atomic<uint32_t> never_degrades;  // 1: the voters were founded without `degrade`
     uint8_t reserved6[4];
     ControlOutdated outdated[63];
     // Replica: the epoch of the record at applied_lsn; stored after that. 0: an older daemon.

@@ -129,7 +129,7 @@ void make_block(Control& control, const Id128<struct BootTag>& boot) {
 Status follow_mount(Control& control, const File& file, bool make) {
     const std::string directory = directory_of(file.path());
     const Result<Mount> found = find_mount(directory);
-    if (!found && (!make || has_other_users(file))) return ok_status();  // they have looked
+    if (!found && (!make || has_other_users(file))) return ok_status();  // a user has checked
     const Mount mount = TANIST_TRY(found);
     if (make && mount == Mount::unrecorded) record_mount(directory);
     if (mount != Mount::repeated) return ok_status();

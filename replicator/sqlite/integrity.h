@@ -1,8 +1,8 @@
 // SQLite's own checks of a database.
 //
 // The application may have a newer SQLite, or its own collations and functions. So a definition
-// that this SQLite does not understand is no proof of damage. Nor is a value that it computes
-// otherwise.
+// that this SQLite does not understand is no proof of damage. A computed value that differs
+// is no proof either.
 #pragma once
 
 #include <string>

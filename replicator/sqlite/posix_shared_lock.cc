@@ -204,7 +204,7 @@ bool is_index_used_by_others(const std::string& path) {
     return ::fcntl(index->fd(), F_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
 }
 
-// SQLite leaves holes, too, but allocates nothing for them. It allocates chunks beyond its pages.
+// SQLite's own holes have no blocks. SQLite's unwritten chunks lie beyond the used pages.
 bool may_be_half_restored(int fd) {
     constexpr int64_t kLongestPauseSeconds = 10;
     struct stat facts {};

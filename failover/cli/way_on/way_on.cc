@@ -59,7 +59,7 @@ bool is_longest(const Asked& best, const std::vector<Asked>& answering) {
     });
 }
 
-// A copy has only what the node has applied. That of a group is made from its pack.
+// A copy has only the commits that the node has applied. A group's copy is made from its pack.
 Json way_to_copy(std::string why, const Asked& best) {
     if (best.said.whole && best.said.held) return way(why + ", first", best, "hold --release", "");
     if (!best.said.whole) why += ", at the risk of losing commits that only its files have";

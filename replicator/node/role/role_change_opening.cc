@@ -68,7 +68,7 @@ Status RoleChange::open_gate(std::optional<WriteHold> hold) {
     next.mark_pending = false;
     TANIST_TRY(role_.write(next));
     role_.stock_connections().mark_has_ended();
-    site_.control->primary_lsn.store(0);  // what the former primary had beyond is given up
+    site_.control->primary_lsn.store(0);  // the former primary's later commits are given up
     role_.show(Role::primary);
     hold.reset();
     keep_primary_endpoint(site_.layout, site_.host.own_endpoint());

@@ -35,7 +35,7 @@ void transfer(auto& io, Is<Mounts> auto& mounts) {
 
 std::string mounts_path(const std::string& directory) { return directory + "/mounted"; }
 
-// In the following, "" and zero mean that this process cannot tell. An error may pass.
+// In these functions, "" and zero mean that this process cannot tell. Errors are transient.
 Result<std::string> btrfs_name(const std::string& directory) {
     const Result<File> opened = File::open_unchecked(directory, File::Mode::read);
     if (!opened && may_be_transient(opened.error())) return opened.error();

@@ -115,7 +115,7 @@ class Capturer {
     bool is_file_unchanged();
     // True if the -shm was removed, and a later program has made another one.
     bool has_former_index() const;
-    // True if the wal-index is empty, and the -wal has a WAL that it has never known.
+    // True if the wal-index is empty, and the header of the -wal has unknown salts.
     bool has_unindexed_wal() const;
     // Compares the database file with what the last checkpoint left. `in_use`: a program has the
     // database open, or is closing it. If a program has built on a restored file, a gap follows.
