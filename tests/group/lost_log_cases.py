@@ -156,10 +156,21 @@ def three_single_nodes(lab):
     start(lab, 'a'), shows(B), shows('c/x.db')
 
 
-def returns_after_a_failed_promotion(lab):
+def fail_a_promotion(lab):
     os.symlink('/b/*/token*', 'fails')
     assert 'error' in lab.tanist('promote', B, '--yes')
-    os.remove('fails'), start(lab, 'a')
+    os.remove('fails')
+
+
+def restore_primary(lab):
+    """Its replicas have the row 1, and its directory does not. No daemon runs there."""
+    three_single_nodes(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), start(lab, 'a')
+    insert(db := lab.waiting(A, 'applied:2'), 1), db.close(), lab.kill('a')
+    subprocess.run('find a ! -type d -delete && cp -a old/. a', shell=True, check=True)
+
+
+def returns_after_a_failed_promotion(lab):
+    fail_a_promotion(lab), start(lab, 'a')
     assert 'error' in lab.tanist('promote', A, '--yes')
     eventually(lambda: 'error' not in lab.tanist('promote', B, '--yes')), shows(A, 1)
 
@@ -172,10 +183,16 @@ def a_primary_that_has_lost_its_wal_does_not_outrank_a_failed_candidate(lab):
 
 @case
 def a_restored_primary_does_not_outrank_a_failed_candidate(lab):
-    three_single_nodes(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), start(lab, 'a')
-    insert(db := lab.waiting(A, 'applied:2'), 1), db.close(), lab.kill('a')
-    subprocess.run('find a ! -type d -delete && cp -a old/. a', shell=True, check=True), run(A, 'INSERT INTO t VALUES(7)')
-    returns_after_a_failed_promotion(lab)
+    restore_primary(lab), run(A, 'INSERT INTO t VALUES(7)'), returns_after_a_failed_promotion(lab)
+
+
+@case
+def a_failed_open_of_its_log_does_not_clear_a_restored_primary(lab):
+    restore_primary(lab), fail_a_promotion(lab), os.symlink('1 open:*/log/*.log', 'call')
+    with lab.failing_disk(CALL_FAILS='call'):
+        daemon = lab.spawn_on('a', [lab.build + '/tanistd', '--db', A, '--listen', lab.endpoint('a')], 'a.log')
+    daemon.stdout.readline(), daemon.terminate(), daemon.wait(), start(lab, 'a')
+    assert 'set_back_in' in lab.must('status', A)
 
 
 @case

@@ -4,14 +4,13 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/led.h"
-#include "replicator/config/state/suspect.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/node/role/set_back.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/mount/mount.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
-#include "replicator/peer/local/log_options.h"
 #include "replicator/peer/start_checks.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/status/advice.h"
@@ -91,22 +90,6 @@ Status extend_log(Engine& engine, Instant give_up) {
 Superseded own_vote(const Site& site) {
     const auto& guard = site.host.epoch_guard();
     return {guard.votes() ? Epoch(0) : guard.promised(), "a vote of this node"};
-}
-
-// A mere vote makes a primary a replica. If that promotion fails, the node's log must not count.
-Status keep_set_back(const Site& site, Epoch epoch) {
-    TANIST_TRY(keep_suspect(site.layout, epoch));
-    return site.host.suspect_log();
-}
-
-// True if a member has records of this log's last epoch that the log has lost. The engine would
-// append others in their place. A damaged log is set aside later.
-bool is_behind(const Site& site, const NodeFile& node, const Furthest& heard) {
-    const Position furthest = heard.expected_of(site.layout, node);
-    const Result<LogOptions> options = log_options(site.layout, site.settings);
-    if (furthest.epoch != node.epoch || !options) return false;
-    const Result<LogWalk> own = walk_log(site.layout.log(), options->cipher, false, {});
-    return own && furthest.epoch == own->end.position.epoch && furthest > own->end.position;
 }
 
 }  // namespace
@@ -319,7 +302,7 @@ void RoleChange::supersede(const Superseded& news) {
 
 // A primary with a higher epoch exists: stops all writes and becomes a replica. After a crash the
 // next start continues here.
-Status RoleChange::demote(const Superseded& news, bool was_set_back) {
+Status RoleChange::demote(const Superseded& news, const Result<bool>& was_set_back) {
     // After a reboot no process writes yet, and the engine first compares the database with its
     // log.
     const auto shown = static_cast<Role>(site_.control->role.load());
@@ -332,7 +315,8 @@ Status RoleChange::demote(const Superseded& news, bool was_set_back) {
               {"newer", std::to_string(news.epoch.value)},
               {"by", news.by}});
     }
-    if (was_set_back) TANIST_TRY(keep_set_back(site_, role_.file().epoch));
+    if (!was_set_back) return was_set_back.error();  // the next start judges again
+    if (*was_set_back) TANIST_TRY(keep_set_back(site_, role_.file().epoch));
     TANIST_TRY(give_up(news.epoch));
     if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);
     TANIST_TRY(become_replica(std::nullopt));

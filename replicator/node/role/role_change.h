@@ -83,7 +83,7 @@ class RoleChange {
     void cannot_follow(const std::string& why, const Error& error);
     Fenced mark_fenced(Nanos patience);
     Fenced write_marks(Nanos patience);
-    Status demote(const Superseded& news, bool was_set_back = false);
+    Status demote(const Superseded& news, const Result<bool>& was_set_back = false);
     void forget_unwritten_fence();
     Status finish_opening();
     void continue_opening();
