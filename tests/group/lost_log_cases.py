@@ -120,6 +120,13 @@ def a_restored_primary_stays_set_back_after_its_vote(lab):
 
 
 @case
+def a_damaged_mark_leaves_its_node_set_back_until_it_has_followed(lab):
+    set_back_and_fail_a_promotion(lab), lab.stop('a'), os.truncate('a/.group-tanist/suspect', 5), lab.start('a')
+    assert 'has lost commits' in str(lab.tanist('promote', 'a', '--yes'))
+    lab.must('promote', 'b', '--yes'), shows('a/x.db', 1, 2), eventually(lambda: 'error' not in lab.tanist('switchover', 'b'))
+
+
+@case
 def a_replica_that_was_set_back_can_be_forced(lab):
     set_back_and_fail_a_promotion(lab), lab.kill('b')
     lab.must('promote', 'a', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('b'), '--yes'), insert(lab.connect('a/x.db'), 8)

@@ -11,10 +11,12 @@
 
 namespace tanist {
 
-// Zero: the node was not set back. Errors: those of read_file().
+// Zero: the node was not set back. A damaged file may have named any epoch, so it stands for the
+// highest one. Errors: those of read_file().
 inline Result<Epoch> read_set_back(const Layout& layout) {
     const Bytes bytes = TANIST_TRY(read_if_there(layout.suspect(), 4096));
-    return Epoch(bytes.size() == sizeof(uint64_t) ? ByteReader(bytes).u64() : 0);
+    if (bytes.empty()) return Epoch(0);
+    return Epoch(bytes.size() == sizeof(uint64_t) ? ByteReader(bytes).u64() : UINT64_MAX);
 }
 
 // Durable on return. `set_back_in` may be zero.
