@@ -332,9 +332,12 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
 void Node::answer_status_asks() {
     if (status_asks_.empty()) return;
     // Read before the log's end, which then includes a commit that is logged in between.
-    const bool lacks_commits = role_.log_state().value_or(failover::LogState{}).lacks_commits;
+    const failover::LogState log = role_.log_state().value_or(failover::LogState{});
     Json status = status_document(layout_);
-    status["log_lacks_commits"] = lacks_commits;
+    status["log_lacks_commits"] = log.lacks_commits;
+    const LastRecord last = LastRecord::of(log.end);
+    status["last_record"] = {{"position", to_string(last.position)},
+                             {"chain_hash", last.chain_hash}};
     if (role_.has_unfinished_promotion() ||
         (status["role"] == "primary" && static_cast<Role>(control_->role.load()) == Role::replica))
         status["opening"] = true;

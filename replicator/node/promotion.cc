@@ -7,6 +7,7 @@
 #include "replicator/config/primary_synced.h"
 #include "replicator/members/removal.h"
 #include "replicator/node/handover.h"
+#include "replicator/node/role/set_back.h"
 #include "replicator/os/random.h"
 #include "replicator/replica/outside_writes.h"
 #include "replicator/status/advice.h"
@@ -196,6 +197,36 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
     }
 }
 
+// True if the member has records that this replica lacks, although its log is not longer. Records
+// of an earlier epoch may have been given up on purpose.
+Result<bool> has_other_history(const RunningRole& role, Position end, const PolledStatus& said) {
+    if (has_lost_before_boot(role.file(), end.epoch, said)) return true;
+    if (said.last.position.epoch != end.epoch || said.last.position.lsn == Lsn(0)) return false;
+    const Result<LogPoint> own = role.replica()->point_at(said.last.position.lsn);
+    if (!own && own.error().code == Errc::not_found) return false;
+    return has_forked(TANIST_TRY(own), said);
+}
+
+// For manual failover. If the histories of the last primary and a replica differ, the primary is
+// the one that has lost records. It notes that, so that its longer log blocks no other candidate.
+void weigh_histories(PromotionPlan& plan, const Site& site, const RunningRole& role,
+                     const MemberList& list, const NodeKey& self, Position end,
+                     std::span<const PolledStatus> answers) {
+    const Member* primary = list.node_of(list.author);
+    const bool has_led = primary != nullptr && primary->holds(self);
+    for (const PolledStatus& said : answers) {
+        if (!said.reached || (primary != nullptr && said.endpoint == primary->endpoint)) continue;
+        const Result<bool> differs = has_other_history(role, end, said);
+        if (!differs) plan.unsafe.push_back(differs.error().message);
+        if (!differs || !*differs) continue;
+        const Status kept = has_led ? keep_set_back(site, end.epoch) : ok_status();
+        if (!kept) add_warning(plan, kept.error().message);
+        plan.unsafe.push_back(
+            said.endpoint + " has commits that this node lacks, as after a restore of the primary" +
+            (has_led ? "; promote that one" : ""));
+    }
+}
+
 // For a member with more of the history. True: it grants no vote, and cannot be promoted instead.
 bool weigh_ineligible(PromotionPlan& plan, const failover::Config& config, const MemberList& list,
                       const Member& member, const PolledStatus& answer) {
@@ -325,6 +356,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
     weigh_own(plan, own);
+    if (config.manual() && role_.replica())
+        weigh_histories(plan, site_, role_, elections_.list(), elections_.self(), end, answers);
     const auto follows_another = [&](const PolledStatus& said) {
         return said.promise_seconds > 0 && said.holder != own.key;
     };

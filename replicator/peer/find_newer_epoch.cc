@@ -60,6 +60,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
             answer.group != to_string(self.group)) {
             continue;
         }
+        if (furthest != nullptr) furthest->answers.push_back(answer);
         if (furthest != nullptr && answer.log_end.epoch >= self.epoch) {
             // During a rotation a member answers under one of its two keys.
             if (answer.key == to_string(members[i].old_key)) members[i].key = members[i].old_key;

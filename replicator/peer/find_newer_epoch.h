@@ -27,7 +27,8 @@ struct Furthest {
     bool led_later = false;
     // This node was moved, or runs at a place that it has not recorded (Viewer::engine).
     bool is_moved = false;
-    std::vector<PolledStatus> silent;  // members that may lead, and gave no status
+    std::vector<PolledStatus> silent;   // members that may lead, and gave no status
+    std::vector<PolledStatus> answers;  // of the other members that may lead
 
     // This node's log reaches this position, unless it was restored. A boot takes unsynced records.
     Position expected_of(const Layout& layout, const NodeFile& self) const;

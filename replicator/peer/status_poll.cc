@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "replicator/base/hash.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/os/this_process/limits.h"
@@ -199,7 +200,28 @@ bool is_set_back(const Json& status, Epoch of_log) {
            (status.contains("set_back_in") && of_log.value <= number(status, "set_back_in"));
 }
 
+LastRecord read_last_record(const Json& last) {
+    const auto position = parse_position(text(last, "position"));
+    return position ? LastRecord{*position, number(last, "chain_hash")} : LastRecord{};
+}
+
+void read_log(const Json& json, PolledStatus& into) {
+    const Json& log = at(json, "log");
+    // The epoch of the last record, not the highest epoch that the node has seen.
+    const auto position = parse_position(text(json, "position"));
+    into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
+    // A primary that was restored to an older state has reused the positions of its lost records.
+    into.suspect = into.is_set_back = is_set_back(json, into.log_end.epoch);
+    if (into.is_set_back) into.log_end = {};
+    if (!into.is_set_back) into.last = read_last_record(at(json, "last_record"));
+    into.durable = Lsn(number(log, "durable"));
+}
+
 }  // namespace
+
+LastRecord LastRecord::of(const LogPoint& point) {
+    return {point.position, hash64(point.chain.bytes)};
+}
 
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json json = parse_json(status);
@@ -210,14 +232,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.group = text(json, "group");
     into.role = text(json, "role");
     into.epoch = epoch;
-    const Json& log = at(json, "log");
-    // The epoch of the last record, not the highest epoch that the node has seen.
-    const auto position = parse_position(text(json, "position"));
-    into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
-    // A primary that was restored to an older state has reused the positions of its lost records.
-    into.suspect = into.is_set_back = is_set_back(json, into.log_end.epoch);
-    if (into.is_set_back) into.log_end = {};
-    into.durable = Lsn(number(log, "durable"));
+    read_log(json, into);
     into.applied = Lsn(number(json, "applied"));
     into.late = at(json, "late").is_object();
     into.held = flag(at(json, "late"), "held");

@@ -16,6 +16,15 @@
 
 namespace tanist {
 
+// The last record of a member's log. Strangers may read a status, so it has only a hash of the
+// chain.
+struct LastRecord {
+    Position position;
+    uint64_t chain_hash = 0;
+    static LastRecord of(const LogPoint& point);
+    bool operator==(const LastRecord&) const = default;
+};
+
 struct PolledStatus {
     std::string endpoint;
     bool reached = false;
@@ -27,6 +36,7 @@ struct PolledStatus {
     std::string role;
     Epoch epoch;
     Position log_end;  // end of the node's log, received or captured
+    LastRecord last;   // zero: the log does not count, or the node is of an earlier version
     Lsn durable;
     Lsn applied;
     bool late = false;  // it applies late on purpose

@@ -268,6 +268,8 @@ failover::LogState Replica::log_state() const {
     return log;
 }
 
+Result<LogPoint> Replica::point_at(Lsn lsn) const { return state_->shared.point_at(lsn); }
+
 bool Replica::hides_records() const {
     const failover::LogState log = log_state();
     return log.whole && log.applied < log.end.position.lsn && !state_->shared.may_show_all.load();

@@ -48,6 +48,8 @@ class Replica {
     Result<Lsn> hold(bool held);
     // The state of the log, for elections. Any thread, until the replica is stopped.
     failover::LogState log_state() const;
+    // The log's record or base with this LSN. not_found: there is none. Any thread.
+    Result<LogPoint> point_at(Lsn lsn) const;
     // True if the log has records that can be applied and that readers have not seen.
     bool hides_records() const;
     // At some time since the start, the log durably had everything that the primary's log had.

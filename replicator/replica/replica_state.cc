@@ -52,6 +52,13 @@ LogPoint ReplicaShared::log_end() const {
     return log->end();
 }
 
+Result<LogPoint> ReplicaShared::point_at(Lsn lsn) const {
+    if (!log_is_open.load(std::memory_order_acquire)) return Error{Errc::not_found, layout.log()};
+    const std::lock_guard lock(exchanging_);
+    if (const LogPoint base = log->base(); base.position.lsn == lsn) return base;
+    return TANIST_TRY(log->reader()->header_of(lsn)).point();
+}
+
 // The chain proves that the asker has this log's history up to `point`.
 Records ReplicaShared::records_after(const LogPoint& point) const {
     if (!log_is_open.load(std::memory_order_acquire)) return {};

@@ -64,6 +64,7 @@ struct ReplicaShared {
     Mailbox<ReceiverEvent> to_net;
     Status open_log(GroupId group);
     LogPoint log_end() const;                            // any thread, once log_is_open
+    Result<LogPoint> point_at(Lsn lsn) const;            // any thread
     Records records_after(const LogPoint& point) const;  // any thread
     // -- store thread, or the thread that has stopped it.
     // The log to which records are appended.

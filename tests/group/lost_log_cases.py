@@ -4,6 +4,7 @@ import signal
 
 from groups import *
 from member_cases import keyed_cluster
+from set_back_cases import set_back_in_place
 from sync_cases import A, B, start
 from voter_cases import elect, voters
 from witness_cases import failover, takes_writes
@@ -169,10 +170,12 @@ def fail_a_promotion(lab):
     os.remove('fails')
 
 
-def restore_primary(lab):
+def restore_primary(lab, further_commits=0):
     """Its replicas have the row 1, and its directory does not. No daemon runs there."""
     three_single_nodes(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), start(lab, 'a')
-    insert(db := lab.waiting(A, 'applied:2'), 1), db.close(), lab.kill('a')
+    lab.program(A, "PRAGMA tanist_ack='applied:2'; INSERT INTO t VALUES(1);" + 'INSERT INTO ballast VALUES(1);' * further_commits)
+    (program := lab.processes[-1]).kill(), program.wait()
+    eventually(lambda: lab.must('status', B)['primary_synced'] == lab.must('status', A)['position']), lab.kill('a')
     subprocess.run('find a ! -type d -delete && cp -a old/. a', shell=True, check=True)
 
 
@@ -191,6 +194,48 @@ def a_primary_that_has_lost_its_wal_does_not_outrank_a_failed_candidate(lab):
 @case
 def a_restored_primary_does_not_outrank_a_failed_candidate(lab):
     restore_primary(lab), run(A, 'INSERT INTO t VALUES(7)'), returns_after_a_failed_promotion(lab)
+
+
+def write_alone(lab):
+    """The primary's log outgrows those of its replicas, which are stopped."""
+    lab.stop('b'), lab.stop('c'), start(lab, 'a'), lab.program(A, "PRAGMA tanist_ack='async';" + 'INSERT INTO t VALUES(7); SELECT tanist_position();' * 9)
+    (program := lab.processes[-1]).kill(), program.wait()
+
+
+@case
+def a_restored_primary_with_a_longer_log_does_not_outrank_a_failed_candidate(lab):
+    restore_primary(lab), fail_a_promotion(lab), write_alone(lab), lab.stop('a'), [start(lab, node) for node in 'bca']
+    lab.must('promote', B, '--yes'), shows(A, 1)
+
+
+@case
+def a_restored_primary_that_was_demoted_while_it_ran_gives_way_at_its_promotion(lab):
+    restore_primary(lab), fail_a_promotion(lab), write_alone(lab), start(lab, 'b')
+    eventually(lambda: lab.must('status', A)['role'] == 'replica'), start(lab, 'c')
+    assert 'as after a restore' in str(lab.tanist('promote', A, '--yes'))
+    lab.must('promote', B, '--yes'), shows(A, 1)
+
+
+@case
+def the_other_history_of_a_former_primary_blocks_no_longer_candidate(lab):
+    restore_primary(lab, 20), fail_a_promotion(lab), write_alone(lab), start(lab, 'b')
+    eventually(lambda: lab.must('status', A)['role'] == 'replica'), start(lab, 'c'), lab.must('promote', B, '--yes'), shows(A, 1)
+
+
+@case
+def a_replica_that_has_followed_a_restored_primary_needs_force(lab):
+    three_single_nodes(lab), lab.stop('c')
+    set_back_in_place(lab, 'a', lambda: (start(lab, 'a'), insert(db := lab.waiting(A), 1), db.close(), lab.stop('a'), lab.stop('b')))
+    start(lab, 'c'), start(lab, 'a'), eventually(lambda: lab.must('status', 'c/x.db')['position'] == lab.must('status', A)['position'])
+    [insert(lab.waiting(A), 7) for _ in range(9)], lab.kill('a'), start(lab, 'b')
+    assert 'has commits that this node lacks' in str(lab.tanist('promote', 'c/x.db', '--yes'))
+
+
+@case
+def a_restored_primary_that_has_booted_does_not_outrank_a_failed_candidate(lab):
+    lab.own_machine('a'), restore_primary(lab), subprocess.run(['sync', '-f', 'a']), lab.cut_power('a')
+    fail_a_promotion(lab), write_alone(lab), lab.stop('a'), [start(lab, node) for node in 'bca']
+    lab.must('promote', B, '--yes'), shows(A, 1)
 
 
 @case

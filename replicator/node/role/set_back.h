@@ -12,6 +12,13 @@ namespace tanist {
 // Durable on return.
 Status keep_set_back(const Site& site, Epoch epoch);
 
+// True if the member has records that this node had synced, and lacked at the boot that began
+// `epoch`. A power cut takes no such record.
+bool has_lost_before_boot(const NodeFile& node, Epoch epoch, const PolledStatus& said);
+
+// True if the member's log ends at the position of `own`, with another history.
+bool has_forked(const LogPoint& own, const PolledStatus& said);
+
 // True if a member has records that this primary wrote and lost. Errors: those of reading the log.
 // Requires: no role runs.
 Result<bool> is_behind(const Site& site, const NodeFile& node, const Furthest& heard);
