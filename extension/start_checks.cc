@@ -45,13 +45,17 @@ bool is_wal_refused(DatabaseFile& file) {
     return shown_state(file) != EngineState::running && stat_path(file.layout.misfit()).ok();
 }
 
+bool needs_comparison(const DatabaseFile& file) {
+    return file.control->owes_replay.load() != 0 || path_exists(file.layout.waited());
+}
+
 // After a power cut the database may lack commits that were confirmed. The first engine of a boot
-// restores them, and until then writes must wait. Databases whose commits never waited need no such
-// wait.
+// restores them, and until then writes must wait. If commits never waited, writes wait only after
+// an engine has found missing commits.
 bool engine_has_compared(DatabaseFile& file) {
     // The first commit that waits must not create the file `waited` before the engine has looked.
-    const bool has_waited = file.settings.commit.rule.waits() || path_exists(file.layout.waited());
-    if (!has_waited && !is_wal_refused(file)) return true;
+    const bool must_wait = file.settings.commit.rule.waits() || needs_comparison(file);
+    if (!must_wait && !is_wal_refused(file)) return true;
     const std::string before = std::exchange(file.last_error, "");
     const Instant deadline = boot_now() + kEngineStartsWithin;  // without a busy timeout
     bool has_timeout = false;
@@ -109,7 +113,7 @@ void let_engine_ask_members(DatabaseFile& file) {
 }  // namespace
 
 bool may_lack_replay(const DatabaseFile& file) {
-    return shown_role(file) == Role::unknown && path_exists(file.layout.waited());
+    return shown_role(file) == Role::unknown && needs_comparison(file);
 }
 
 int StartChecks::await(DatabaseFile& file) {
@@ -124,8 +128,10 @@ int StartChecks::await(DatabaseFile& file) {
         if (!is_first && (has_let_ask_ || file.elects || file.engine_answers())) return SQLITE_OK;
     }
     if (!engine_has_compared(file)) return SQLITE_BUSY;
-    if (file.role_allows_write() && !std::exchange(has_let_ask_, true))
+    if (file.role_allows_write() && !std::exchange(has_let_ask_, true)) {
         let_engine_ask_members(file);
+        if (may_lack_replay(file) && !engine_has_compared(file)) return SQLITE_BUSY;
+    }
     file.obey_engine();  // the engine has published the rule by now
     return file.role_allows_write() ? SQLITE_OK : kReadOnlyHere;
 }

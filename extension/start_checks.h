@@ -6,8 +6,9 @@ namespace tanist {
 
 struct DatabaseFile;
 
-// True if commits have waited, and no engine has compared the database in this boot. The engine's
-// replay needs WRITE, even if the engine starts late. Requires: the file has a control block.
+// True if no engine has compared the database in this boot, and commits have waited or a replay is
+// owed. The engine's replay needs WRITE, even if the engine starts late. Requires: the file has a
+// control block.
 bool may_lack_replay(const DatabaseFile& file);
 
 // One for each connection.

@@ -109,8 +109,7 @@ void remove_wal(DatabaseFile& file) {
     // The WAL must not be written into a file that has taken the database's place.
     if (!found || found->id() != file.id || path_exists(file.layout.changed())) return;
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
-    if (!file.writable || (!is_compared && (file.elects || path_exists(file.layout.waited()))))
-        return;
+    if (!file.writable || (!is_compared && file.elects) || may_lack_replay(file)) return;
     // Without this lock, a starting daemon would take this process for a foreign writer.
     Result<File> closes = File::open(file.layout.close_lock(), File::Mode::create);
     if (closes) static_cast<void>(closes->try_lock(false));

@@ -343,7 +343,7 @@ Status Engine::State::run(const SqliteApi& api) {
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers_at_start(layout));
     std::optional<AfterBoot> after_boot;
     if (may_lack_own_commits()) {
-        const auto replayed = replay_local_log(api, layout, *log);
+        const auto replayed = replay_local_log(api, layout, *log, control);
         if (!replayed) TANIST_TRY(unless_following(replayed.error()));
         after_boot = {replayed ? *replayed : std::nullopt};
     }

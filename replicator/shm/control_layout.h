@@ -333,7 +333,9 @@ struct ControlBlock {
 
     // How many commits through the extension waited because the WAL exceeded its bound.
     alignas(64) std::atomic<uint32_t> held_up_commits;
-    std::atomic<uint32_t> reserved3;
+    // 1: an engine has found commits that the database lacks, and has not replayed them yet. Until
+    // `role` is known, even asynchronous writers wait: their commit would prevent that replay.
+    std::atomic<uint32_t> owes_replay;
     // 1 while the engine holds SQLite's WRITE lock for a moment, or is about to take it (to restart
     // the WAL, to mark iChange). A lone application that meets the lock waits briefly: without
     // Tanist it would never get SQLITE_BUSY. Futex word.

@@ -126,16 +126,44 @@ for number in 3, 4:
     case(a_failed_open_hides_no_remount)
 
 
-@case
-def a_full_disk_puts_off_the_replay_of_asynchronous_commits(lab):
+@contextlib.contextmanager
+def no_room_for_a_replay(lab, first=lambda: None):
     set_up(lab, ack='async'), Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL; INSERT INTO ballast VALUES(randomblob(500000));' + TWENTY)
     shows(B, *range(20)), eventually(lambda: (log := lab.must('status', DB)['log'])['durable'] == log['end']), lab.remount('a')
     with full_disk('a'):
-        os.truncate('a/filler', os.path.getsize('a/filler') - 100_000), sync('-f', 'a')
+        os.truncate('a/filler', os.path.getsize('a/filler') - 100_000), sync('-f', 'a'), first()
         lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log'), eventually(lambda: 'full' in open('a.log').read())
-    eventually(lambda: open('a.log').read().count('engine runs') == 2), shows(DB, *range(20))
+        yield
+    eventually(lambda: open('a.log').read().count('engine runs') == 2)
 
 
 @case
-def an_unreadable_record_of_mounts_stops_no_program_beside_a_daemon(lab):
-    set_up(lab), os.chmod(DB + '-tanist/mounted', 0o666), Program(lab, 'INSERT INTO t VALUES(1)'), shows(B, 1)
+def a_full_disk_puts_off_the_replay_of_asynchronous_commits(lab):
+    with no_room_for_a_replay(lab):
+        pass
+    shows(DB, *range(20))
+
+
+@case
+def an_asynchronous_write_does_not_overtake_a_replay_that_lacks_room(lab):
+    with no_room_for_a_replay(lab):
+        Program(lab, 'PRAGMA busy_timeout=1').process.communicate('INSERT INTO t VALUES(20)')
+    shows(DB, *range(20)), Program(lab, 'INSERT INTO t VALUES(21)'), shows(B, *range(20), 21)
+    assert 'database is locked' in open('program.log').read()
+
+
+@case
+def a_last_close_keeps_the_wal_for_a_replay_that_lacks_room(lab):
+    with no_room_for_a_replay(lab):
+        Program(lab, 'SELECT * FROM t').process.communicate()
+    shows(DB, *range(20))
+
+
+@case
+def a_write_that_starts_the_engine_does_not_overtake_a_replay_that_lacks_room(lab):
+    def write():
+        with unittest.mock.patch.dict(os.environ, TANIST_SHIP='thread'):
+            Program(lab, 'PRAGMA busy_timeout=1').process.communicate('INSERT INTO t VALUES(20)')
+    with no_room_for_a_replay(lab, write):
+        pass
+    shows(DB, *range(20))

@@ -362,7 +362,7 @@ void note_refusal(const Layout& layout, const Log& log) {
 using Replayed = std::optional<WalIndexHeader>;
 
 Result<Replayed> replay(const SqliteApi& api, const Layout& layout, Log& log,
-                        const std::optional<WalBegun>& begun) {
+                        const std::optional<WalBegun>& begun, Control& control) {
     const std::string& db_path = layout.db;
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     const auto header = TANIST_TRY(handle->header());
@@ -393,6 +393,7 @@ Result<Replayed> replay(const SqliteApi& api, const Layout& layout, Log& log,
     const uint64_t commits =
         TANIST_TRY(add_commits(*reader, place.from.position.lsn, log.end().position.lsn, pages));
     if (commits == 0) return Replayed();
+    if (!layout.is_group()) control->owes_replay.store(1);  // no program writes a pack
     WalWriter writer(*handle, *handle);
     writer.as_primary(*header);
     TANIST_TRY(writer.commit(pages, Synchronous::full, kReplayLockPatience));
@@ -401,6 +402,30 @@ Result<Replayed> replay(const SqliteApi& api, const Layout& layout, Log& log,
           {"after", to_string(place.from.position)},
           {"commits", std::to_string(commits)}});
     return writer.primary_at();
+}
+
+Result<Replayed> replay_or_give_up(const SqliteApi& api, const Layout& layout, Log& log,
+                                   Control& control) {
+    if (!log.last() || TANIST_TRY(was_left_at_log_end(layout, log))) return Replayed();
+    const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
+    Result<Replayed> replayed = replay(api, layout, log, begun, control);
+    if (replayed) return replayed;
+    // The start would log a gap, and the replicas would give up what a later try can replay.
+    Error error = std::move(replayed).error();
+    if (error.code == Errc::no_space || (may_be_transient(error) && !error.is_bad_read))
+        return error;
+    if (path_exists(layout.waited())) {
+        if (error.code == Errc::corrupt) {
+            error.message +=
+                "; it may lack commits that replicas confirmed, so let a replica take over, or to "
+                "give those commits up on all nodes remove " +
+                layout.waited();
+        }
+        return error;
+    }
+    note(NoteLevel::warning, "the database was not compared with its log",
+         {{"database", layout.db}, {"reason", error.message}});
+    return Replayed();
 }
 
 }  // namespace
@@ -518,27 +543,11 @@ Status refuse_older_node_file(const Layout& layout, Epoch of_file, const Log& lo
                    " away, and set the node up again: as a replica, if another member can lead");
 }
 
-Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Log& log) {
-    if (!log.last() || TANIST_TRY(was_left_at_log_end(layout, log))) return Replayed();
-    const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
-    Result<Replayed> replayed = replay(api, layout, log, begun);
-    if (replayed) return replayed;
-    // The start would log a gap, and the replicas would give up what a later try can replay.
-    Error error = std::move(replayed).error();
-    if (error.code == Errc::no_space || (may_be_transient(error) && !error.is_bad_read))
-        return error;
-    if (path_exists(layout.waited())) {
-        if (error.code == Errc::corrupt) {
-            error.message +=
-                "; it may lack commits that replicas confirmed, so let a replica take over, or to "
-                "give those commits up on all nodes remove " +
-                layout.waited();
-        }
-        return error;
-    }
-    note(NoteLevel::warning, "the database was not compared with its log",
-         {{"database", layout.db}, {"reason", error.message}});
-    return Replayed();
+Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Log& log,
+                                  Control& control) {
+    Result<Replayed> replayed = replay_or_give_up(api, layout, log, control);
+    if (replayed) control->owes_replay.store(0);
+    return replayed;
 }
 
 }  // namespace tanist

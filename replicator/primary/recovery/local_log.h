@@ -82,8 +82,9 @@ Status refuse_older_node_file(const Layout& layout, Epoch of_file, const Log& lo
 // Call it once in each boot, before anybody may write. Replays the commits that the database lacks
 // as one commit, and returns where the WAL ends then. Nothing: no replay was needed. If no commit
 // has ever waited, most errors are only logged. corrupt: the database's place in the log is
-// unknown. busy: another program writes the database.
+// unknown. busy: another program writes the database. After an error, ControlBlock::owes_replay may
+// stay set.
 Result<std::optional<WalIndexHeader>> replay_local_log(const SqliteApi& api, const Layout& layout,
-                                                       Log& log);
+                                                       Log& log, Control& control);
 
 }  // namespace tanist
