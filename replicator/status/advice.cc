@@ -82,6 +82,16 @@ std::string set_back_advice(const Layout& layout) {
            layout.argument();
 }
 
+std::string lost_log_advice(const Layout& layout, bool is_set_back) {
+    return std::string(is_set_back ? "set back: this node has lost commits, as after a restore, so "
+                                     "its log does not count"
+                                   : "suspect: this node's log has lost records, so a promotion "
+                                     "needs more members") +
+           "; that ends when it has followed a primary, so start the primary or promote another "
+           "replica; if neither is left, see: tanist promote " +
+           layout.argument() + " --dry-run";
+}
+
 std::string superseded_advice(const Layout& layout) {
     return "the epoch of " + layout.named() +
            " has ended, and it becomes a replica; until then programs without the extension may "

@@ -23,6 +23,8 @@ std::string restart_advice(const Control& control, const Layout& layout);
 std::string fence_advice(const Control& control, const Layout& layout);
 // For a primary that has fenced itself, because a replica has more commits.
 std::string set_back_advice(const Layout& layout);
+// For a replica that has the file `suspect`.
+std::string lost_log_advice(const Layout& layout, bool is_set_back);
 // For a former primary that is no replica yet. No command lets it write.
 std::string superseded_advice(const Layout& layout);
 

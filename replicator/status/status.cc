@@ -574,6 +574,8 @@ Json status_document(const Layout& layout) {
     // A control block knows no replica until an engine has shipped.
     if (leads && !json.contains("superseded_by")) add_problem(json, "differs", why_unequal(json));
     add_diverged(json, layout, node->role);
+    if (node->role == Role::replica && json.contains("log_lost"))
+        add_notice(json, lost_log_advice(layout, json.contains("set_back_in")));
     add_notice(json, describe_interrupted_move(layout));
     // A copy that was cut short leaves such a file.
     if (const Result<FileStat> file = stat_path(layout.settings()); file && file->bytes == 0)

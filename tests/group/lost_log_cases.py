@@ -266,3 +266,22 @@ def a_power_cut_does_not_make_a_primary_set_back(lab):
     lab.program(A, "PRAGMA tanist_ack='received:2'; INSERT INTO t VALUES(1)"), shows(B, 0, 1), lab.cut_power('a'), os.remove('hang')
     os.symlink('/b/*/token*', 'fails'), lab.tanist('promote', B, '--yes'), os.remove('fails'), start(lab, 'a')
     assert (status := lab.must('status', A))['role'] == 'replica' and 'set_back_in' not in status
+
+
+def both_say(lab, node, words):
+    return all(words in ' '.join(subprocess.run([lab.build + '/tanist', command, node], capture_output=True, text=True).stdout.split())
+               for command in ('status', 'doctor'))
+
+
+@case
+def status_and_doctor_say_that_a_replica_is_set_back(lab):
+    set_back_and_fail_a_promotion(lab)
+    assert both_say(lab, 'a', 'set back: ') and both_say(lab, 'a', 'promote another replica')
+    lab.must('promote', 'b', '--yes'), eventually(lambda: 'set back' not in lab.must('status', 'a')['notice'])
+
+
+@case
+def status_and_doctor_say_that_a_replica_is_suspect(lab):
+    create('a/x.db', 1), lab.cluster(), lab.kill('a', 'b'), shutil.rmtree('b/.group-tanist/log'), lab.start('b')
+    assert both_say(lab, 'b', 'suspect: ')
+    lab.start('a'), eventually(lambda: 'suspect' not in lab.must('status', 'b')['notice'])
