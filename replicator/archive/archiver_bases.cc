@@ -11,6 +11,9 @@
 namespace tanist {
 namespace {
 
+constexpr const char* kExpiryAwaitsKey =
+    "no file of the archive expires until `keep` has passed since the last change of the key; "
+    "give the archive room, and do not change the key again before that";
 constexpr Nanos kBaseRetryFirst = 1s;
 // Both are less than the time after which parts count as abandoned (retention.cc).
 constexpr Nanos kLogReachesBaseWithin = 10min;
@@ -307,9 +310,15 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
     clock_.set_keep(keep_);
     const UtcTime horizon = clock_.horizon(found.catalog, now, boot_now());
     const UtcTime store_time = clock_.store_time(found.catalog, boot_now());
-    if (expires)
-        TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_, store_time));
-    if (expires) surveys_ = 0;
+    if (expires) {
+        const Expiry expiry =
+            TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_, store_time));
+        const bool waits = expiry == Expiry::awaits_key;
+        if (waits && control_.notice(Topic::expiry).empty())
+            note(NoteLevel::warning, kExpiryAwaitsKey);
+        control_.set_notice(Topic::expiry, waits ? kExpiryAwaitsKey : "");
+        surveys_ = 0;
+    }
     if (!found.latest) return ok_status();
     const std::vector<HistoryFolder> histories = TANIST_TRY(history_.siblings());
     if (!expires && histories.size() == histories_) return ok_status();

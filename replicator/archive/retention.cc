@@ -124,13 +124,13 @@ Status check_base(const HistoryFolder& history, const ArchivedFile& base, Damage
 }
 
 // Only a full listing proves that a part belongs to no file.
-Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
-                      UtcTime now, DamagedBases& damaged, UtcTime store_time) {
+Result<Expiry> remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
+                              UtcTime now, DamagedBases& damaged, UtcTime store_time) {
     const bool has_old_base =
         recent.bases.size() > 1 && (recent.bases[1].time <= horizon || recent.bases[1].time > now);
     if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty() &&
         recent.hashes.empty())
-        return ok_status();
+        return Expiry::done;
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     // The store dates the parts, and its clock may be behind.
     const UtcTime stores_now = std::min(now, std::max(store_time, catalog.last_written));
@@ -144,21 +144,16 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
         oldest = plan_restore(history, usable, horizon);
     }
     // If the horizon lies before the first base, or in files that cannot be read, everything stays.
-    if (!oldest && oldest.error().code == Errc::refused) {
-        note(NoteLevel::warning,
-             "no file of the archive expires until `keep` has passed since the "
-             "last change of the key",
-             {{"reason", oldest.error().message}});
-    }
-    if (!oldest) return ok_status();
+    if (!oldest) return oldest.error().code == Errc::refused ? Expiry::awaits_key : Expiry::done;
     const std::vector<ArchivedFile> expired = expired_files(catalog, *oldest, horizon, now);
-    if (expired.empty()) return ok_status();
+    if (expired.empty()) return Expiry::done;
     const Status checked = check_base(history, oldest->base, damaged);
-    if (!checked) return checked.error().code == Errc::refused ? ok_status() : checked;
+    if (!checked && checked.error().code == Errc::refused) return Expiry::awaits_key;
+    TANIST_TRY(checked);
     note(NoteLevel::info, "files of the archive expire",
          {{"files", std::to_string(expired.size())}, {"before", to_string(horizon)}});
     for (const ArchivedFile& file : expired) TANIST_TRY(history.remove(file));
-    return ok_status();
+    return Expiry::done;
 }
 
 Status remove_history(const HistoryFolder& history) {

@@ -36,11 +36,13 @@ class RetentionClock {
 // from the oldest on. If their removal is cut short, the rest has no gap. Pure.
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now);
+// awaits_key: files may have expired, but those that must stay cannot be read with this key.
+enum class Expiry { done, awaits_key };
 // Removes the expired files, and files that have been unfinished for an hour. That hour must also
 // lie before `store_time` or the store's newest object. `recent` is a listing of `history`. The
 // base that replaces the expired files must pass check_base() first.
-Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
-                      UtcTime now, DamagedBases& damaged, UtcTime store_time = {});
+Result<Expiry> remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
+                              UtcTime now, DamagedBases& damaged, UtcTime store_time = {});
 // Reads the whole base. corrupt: it is added to `damaged`.
 Status check_base(const HistoryFolder& history, const ArchivedFile& base, DamagedBases& damaged);
 Status remove_history(const HistoryFolder& history);

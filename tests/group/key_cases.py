@@ -116,3 +116,20 @@ def the_list_shows_the_gap_of_a_log_that_was_begun_anew(lab):
     lab.serve('a', *sealed('a'), '--archive', lab.folder + '/archive', '--archive-every', '20ms'), lab.wait_archived(A)
     rotate(lab, 'a'), lab.wait_archived(A)
     eventually(lambda: [one['from']['position'][0] for one in lab.must('restore', '--list', 'archive')['histories'][0]['ranges']] == ['1', '2'])
+
+
+def archive_bases_at(lab, hour):
+    lab.wrong_clock(hour * 3600), (before := open('a.log').read().count('a base is archived'))
+    eventually(lambda: run(A, 'INSERT INTO t VALUES(2)') or open('a.log').read().count('a base is archived') >= before + 2)
+
+
+@case
+def a_notice_says_that_an_old_key_keeps_files_from_expiring(lab):
+    def serve_during(*hours):
+        with lab.wrong_clock(hours[0] * 3600):
+            lab.serve('a', *sealed('a'), '--archive', os.path.abspath('archive'), '--archive-every', '100ms', '--base-every', '1s', '--keep', '1h')
+        [archive_bases_at(lab, hour) for hour in hours]
+    create(A, 1), lab.must('init', A), lab.must('log', 'make-key', 'a.key'), serve_during(-5, -2), lab.stop('a')
+    shutil.rmtree(A + '-tanist/log'), replace_key(lab, 'a'), serve_during(0)
+    eventually(lambda: 'change of the key' in lab.must('status', A)['notice'])
+    archive_bases_at(lab, 2), archive_bases_at(lab, 4), eventually(lambda: 'change of the key' not in lab.must('status', A)['notice'])
