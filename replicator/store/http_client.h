@@ -27,7 +27,8 @@ struct ClientRequest {
 struct ClientReply {
     long status = 0;
     Bytes body;
-    std::string etag;  // the header's value; "": none
+    std::string etag;         // the header's value; "": none
+    std::string server = {};  // likewise
 };
 
 // Paths of PEM files. They must be trusted, and the key secret (config/trust.h).

@@ -181,14 +181,18 @@ class Transfer {
                          reason_[0] != 0 ? reason_ : curl().easy_strerror(code_)};
         }
         curl().easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &reply_.status);
-        curl_header* etag = nullptr;
-        if (curl().easy_header(easy_, "etag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK) {
-            reply_.etag = etag->value;
-        }
+        reply_.etag = header_value("etag");
+        reply_.server = header_value("server");
         return std::move(reply_);
     }
 
   private:
+    std::string header_value(const char* name) {
+        curl_header* found = nullptr;
+        const bool has = curl().easy_header(easy_, name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK;
+        return has ? found->value : "";
+    }
+
     void set_blob(CURLoption option, const Bytes& bytes) {
         curl_blob blob{const_cast<uint8_t*>(bytes.data()), bytes.size(), CURL_BLOB_COPY};
         set(option, &blob);

@@ -17,6 +17,8 @@ constexpr Nanos kFirstPause = std::chrono::milliseconds(50);  // doubles with ea
 constexpr size_t kXmlBytesMax = 4u << 20;
 constexpr size_t kListedMax = 20'000'000;
 constexpr size_t kListPagesMax = 100'000;
+constexpr size_t kWidePageKeys = 65'000;  // SeaweedFS counts them in 16 bits
+constexpr size_t kWidePageBytesMax = 64u << 20;
 constexpr size_t kKeyBytesMax = 1024;  // S3's own limit
 constexpr size_t kReasonBytesMax = 200;
 
@@ -63,38 +65,67 @@ class S3Store final : public Store {
     }
 
     Result<Bytes> get(const std::string& name, size_t bytes_max) override {
-        return send("GET", path_of(name), {}, bytes_max);
+        ClientReply reply = TANIST_TRY(send("GET", path_of(name), {}, bytes_max));
+        return std::move(reply.body);
     }
 
     Status remove(const std::string& name) override {
-        const Result<Bytes> done = send("DELETE", path_of(name), {}, 0);
+        const Result<ClientReply> done = send("DELETE", path_of(name), {}, 0);
         return done || done.error().code == Errc::not_found ? ok_status() : done.error();
     }
 
+    // SeaweedFS looks at `max-keys` names, deleted ones included, and may then call its listing
+    // complete (findings/seaweedfs-listing-ends-early.sh). So it is asked for later names until it
+    // has none. Other servers may refuse so high a `max-keys`.
     Result<std::vector<StoredObject>> list(const std::string& folder,
                                            const std::string& after) override {
         const std::string prefix = location_.child(folder.empty() ? "" : folder + "/").path;
+        Listing listing;
+        TANIST_TRY(add_pages(prefix, after, listing));
+        while (listing.may_end_early) {
+            const std::string last = listing.objects.empty() ? after : listing.objects.back().name;
+            const auto known = std::ssize(listing.objects);
+            TANIST_TRY(add_pages(prefix, last, listing));
+            // A versioned bucket of SeaweedFS repeats the name in `start-after`.
+            const auto is_known = [&](const StoredObject& object) { return object.name <= last; };
+            auto& all = listing.objects;
+            all.erase(std::remove_if(all.begin() + known, all.end(), is_known), all.end());
+            if (std::ssize(all) == known) break;
+        }
+        return std::move(listing.objects);
+    }
+
+  private:
+    struct Listing {
         std::vector<StoredObject> objects;
-        std::string token;
         size_t pages = 0;
+        bool may_end_early = false;
+    };
+
+    Status add_pages(const std::string& prefix, const std::string& after, Listing& listing) {
+        const bool is_wide = listing.may_end_early;
+        std::string token;
         do {
             std::string query = "/?";
             if (!token.empty()) query += "continuation-token=" + encoded(token, "") + "&";
-            query += "delimiter=%2F&list-type=2&prefix=" + encoded(prefix, "");
+            query += "delimiter=%2F&list-type=2";
+            if (is_wide) query += "&max-keys=" + std::to_string(kWidePageKeys);
+            query += "&prefix=" + encoded(prefix, "");
             if (token.empty() && !after.empty()) {
                 query += "&start-after=" + encoded(prefix + after, "");
             }
-            const Bytes page = TANIST_TRY(send("GET", query, {}, 0));
-            if (!add_page(page, prefix, objects, token) || objects.size() > kListedMax ||
-                ++pages > kListPagesMax) {
+            const ClientReply page =
+                TANIST_TRY(send("GET", query, {}, is_wide ? kWidePageBytesMax : 0));
+            listing.may_end_early |= page.server.starts_with("SeaweedFS");
+            if (!add_page(page.body, prefix, listing.objects, token) ||
+                listing.objects.size() > kListedMax || ++listing.pages > kListPagesMax) {
                 return Error{Errc::io, to_string(location_) +
                                            ": the reply is no listing of S3; check the endpoint"};
             }
         } while (!token.empty());
-        return objects;
+        return ok_status();
     }
 
-  private:
     std::string path_of(const std::string& name) const {
         return s3_target(location_.child(name).path);
     }
@@ -136,14 +167,14 @@ class S3Store final : public Store {
         return reply;
     }
 
-    Result<Bytes> send(const char* method, const std::string& target, ByteView body,
-                       size_t bytes_max) {
+    Result<ClientReply> send(const char* method, const std::string& target, ByteView body,
+                             size_t bytes_max) {
         const ClientRequest request{method, target, {}, body, std::max(bytes_max, kXmlBytesMax)};
         std::vector<Readable> stop{{stop_fd_}};
         for (int tries = 1;; ++tries) {
             Result<ClientReply> reply =
                 body.empty() ? send_to_s3(http_, location_, request) : upload(request);
-            if (reply && reply->status / 100 == 2) return std::move(reply->body);
+            if (reply && reply->status / 100 == 2) return reply;
             Error error = reply ? s3_error(*reply) : reply.error();
             const int tries_max = reply && reply->status == 429 ? kTriesIfThrottled : kTries;
             const bool again = error.code == Errc::unreachable && tries < tries_max;
