@@ -548,6 +548,7 @@ Result<Member> Elections::successor(const std::string& name, const IsReady& is_r
     const Json verified = TANIST_TRY(verified_json(site_.layout, &site_.control));
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
+        if (said.nofailover) continue;
         if (said.held && !later)
             later =
                 refused(member.name + " is held; first run `tanist hold --release DATABASE` there");

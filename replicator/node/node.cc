@@ -349,6 +349,7 @@ void Node::answer_status_asks() {
         if (archive.is_keep_given) status["keep_ms"] = archive.keep.count();
         status["lacks_on_promote"] = options_.settings.hooks.on_promote.empty();
         status["lacks_encryption"] = !options_.settings.encrypt_at_rest;
+        status["nofailover"] = options_.settings.failover.nofailover;
         status["lacks_max_lag"] = options_.settings.max_lag == LagBound{};
         status["stock_connections"] = role_.stock_connections().warning();
         const Status room = check_room_for_role(layout_);

@@ -268,6 +268,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.lacks_max_lag = flag(json, "lacks_max_lag");
     into.lacks_on_promote = flag(json, "lacks_on_promote");
     into.lacks_encryption = flag(json, "lacks_encryption");
+    into.nofailover = flag(json, "nofailover");
     into.keep = std::chrono::milliseconds(number(json, "keep_ms"));
     into.problems = at(json, "problems");
     into.cannot_vote = text(json, "cannot_vote");

@@ -81,6 +81,7 @@ struct PolledStatus {
     bool lacks_max_lag = false;     // likewise
     bool lacks_on_promote = false;
     bool lacks_encryption = false;
+    bool nofailover = false;  // by a replica's settings, which the member list may lack yet
     std::chrono::milliseconds keep{0};  // its setting; zero: it takes over the primary's
     Json problems;                      // by kind
     std::string archive_problem;        // as its status has it

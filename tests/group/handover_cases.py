@@ -124,3 +124,12 @@ def a_switchover_reports_no_success_if_its_successor_dies_before_it_takes_writes
     two_nodes(lab, SYNCS_HANG='slow', CALL_FAILS='fails'), (answer := beside(fail_last_write_of_b, lab, 'switchover', A))
     eventually(lambda: 'Too many open' in lab.problems(B) and lab.must('status', A)['epoch'] > 1), lab.kill('b')
     assert answer.result()['error']['code'] == 'outcome unknown'
+
+
+@case
+def a_stop_chooses_no_replica_whose_nofailover_is_not_listed_yet(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        create('a/x.db'), lab.cluster(hand_over_on_stop='true')
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--dry-run')), os.symlink('/a/*/members*', 'fails')
+    lab.stop('b'), lab.streams('a', 0), lab.start('b', '--nofailover', 'true'), lab.streams('a'), lab.stop('a')
+    assert lab.must('status', 'a')['role'] == 'primary' and 'no replica that may lead' in open('a.log').read()
