@@ -128,9 +128,8 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     }
     (exclusive ? exclusive_ : shared_) &= ~slots;
     if (exclusive && first == kLockWrite) return unlock_write(file, real);
-    if (exclusive && first == kFirstRestartSlot && count == kRestartSlots) {
+    if (exclusive && first == kFirstRestartSlot && count == kRestartSlots)
         return unlock_restart(file, real);
-    }
     const int given = real_lock(real, first, count, flags);
     if (first == kLockCheckpoint) drain_.end({real, region0_});
     if (reads) turn_.has_read(turn_of(file));
@@ -238,13 +237,14 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     const bool writer = (shared_ & kReadSlots) != 0 && (exclusive_ & kCheckpointSlot) == 0;
     if (const int rc = writer ? may_write(file, real) : SQLITE_OK; rc != SQLITE_OK) return rc;
     int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
-    if (writer && file.control) {
-        if (rc == SQLITE_BUSY && !file.in_group()) rc = wait_for_engine(file, real);
-        turn_.asked_to_write(turn_of(file), rc == SQLITE_OK);
-    }
+    const bool lines_up = writer && file.control;
+    if (rc == SQLITE_BUSY && lines_up && !file.in_group()) rc = wait_for_engine(file, real);
+    // With an old snapshot, SQLite gives WRITE back and calls the busy handler, too.
+    const bool is_refused = rc == SQLITE_BUSY || reads_old_snapshot();
+    if (lines_up) turn_.asked_to_write(turn_of(file), rc == SQLITE_OK && !is_refused);
     const bool tries_again = file.busy_handler != nullptr && file.busy_handler[0] != nullptr;
-    if (rc == SQLITE_BUSY && writer && tries_again && region0_ != nullptr)
-        turn_.was_refused(word(kChangeAt), boot_now());
+    if (is_refused && writer && tries_again && region0_ != nullptr)
+        turn_.was_refused(word(kChangeAt), file.settings.commit.rule.waits(), boot_now());
     if (rc != SQLITE_OK) return rc;
     if (const int refusal = may_keep_write(file, writer); refusal != SQLITE_OK) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
@@ -311,6 +311,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     const bool committed = now.change != at_lock_.change;
     const bool begun = now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2;
     if (begun) record_begun(file, now.salt1, now.salt2);
+    if (snapshot_ == at_lock_.change) snapshot_ = now.change;  // it includes its own commit
     has_committed_ = committed;
     has_stale_size_ = committed && file.commits.last() == LastCommit::open;
     if (committed) drain_.committed(at_lock_, now);
@@ -576,9 +577,8 @@ void WalGate::wal_begins(DatabaseFile& file, const void* header) const {
 // Requires: WRITE, so the wal-index still describes the WAL that was restarted.
 int WalGate::unlock_restart(DatabaseFile& file, sqlite3_file* real) {
     const WalMoment now = moment();
-    if (now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2) {
+    if (now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2)
         record_begun(file, now.salt1, now.salt2);
-    }
     constexpr int kGive = SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE;
     int rc = SQLITE_OK;
     if (pin_slot_ == 0) {

@@ -113,7 +113,7 @@ class WalGate {
     uint64_t wal_inode_ = 0;          // not in a group
     int64_t index_check_due_ns_ = 0;  // coarse clock
     int64_t size_checked_ns_ = 0;     // coarse clock
-    uint32_t snapshot_ = 0;           // iChange when a read slot was last shared
+    uint32_t snapshot_ = 0;           // iChange of the state that the connection reads
     uint32_t shared_ = 0;             // slots held, one bit each
     uint32_t exclusive_ = 0;
     WalMoment at_lock_;                // end of the WAL when WRITE was taken

@@ -41,10 +41,11 @@ void WriterTurn::insist(ControlTurn& turn) {
 }
 
 // A wait for one long transaction is not starvation, and must not extend the busy timeout.
-void WriterTurn::was_refused(uint32_t change, Instant now) {
+void WriterTurn::was_refused(uint32_t change, bool commits_wait, Instant now) {
     if (first_refusal_.ns == 0) first_refusal_ = now;
     const bool others_commit = std::exchange(refused_at_change_, change) != change;
-    is_starving_ = others_commit && now - first_refusal_ >= kStarvedAfter;
+    const Nanos patience = commits_wait ? kStarvedAfterIfCommitsWait : kStarvedAfter;
+    is_starving_ = others_commit && now - first_refusal_ >= patience;
 }
 
 void WriterTurn::has_read(ControlTurn& turn) {

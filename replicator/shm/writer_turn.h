@@ -26,6 +26,8 @@ class WriterTurn {
   public:
     static constexpr Nanos kLongest = std::chrono::milliseconds(1);
     static constexpr Nanos kStarvedAfter = std::chrono::milliseconds(50);
+    // A change of writers costs little beside a commit that waits for a replica.
+    static constexpr Nanos kStarvedAfterIfCommitsWait = std::chrono::milliseconds(8);
 
     // In a group, the other functions need this turn.
     ControlTurn& in_group(const Control& control, uint64_t inode);
@@ -37,9 +39,9 @@ class WriterTurn {
     void asked_to_write(ControlTurn& turn, bool got_it);
     // After WRITE is free again.
     void has_written(ControlTurn& turn);
-    // After a refusal of WRITE. `change` is the wal-index's iChange.
-    void was_refused(uint32_t change, Instant now);
-    // True once after a refusal, if others have been committing for kStarvedAfter meanwhile.
+    // After a refusal of WRITE, or of an old snapshot. `change` is the wal-index's iChange.
+    void was_refused(uint32_t change, bool commits_wait, Instant now);
+    // True once after a refusal, if others have been committing for one of the above times.
     bool take_starving() { return std::exchange(is_starving_, false); }
     // Takes the turn, or keeps it from being passed over.
     void insist(ControlTurn& turn);

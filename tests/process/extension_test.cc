@@ -14,6 +14,7 @@
 #include "replicator/os/layout.h"
 #include "replicator/primary/capture/wal_pin.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/writer_turn.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "tests/support/load_without_daemon.h"
 #include "tests/support/stock_sqlite.h"
@@ -74,6 +75,29 @@ struct IdleEngine {
 };
 
 const std::string kReplicas = "&ship=daemon&replicas=tcp://127.0.0.1:1";
+
+struct TwoWriters {
+    TwoWriters() {
+        REQUIRE(app.run("PRAGMA busy_timeout = 1; CREATE TABLE t(x)") == SQLITE_OK);
+        for (Connection* one : {&app, &other}) one->run("PRAGMA synchronous = OFF");
+    }
+    void write_with_old_snapshot() {
+        REQUIRE(app.run("BEGIN; SELECT count(*) FROM t") == SQLITE_OK);
+        REQUIRE(other.run("INSERT INTO t VALUES(1)") == SQLITE_OK);
+        REQUIRE(app.run("INSERT INTO t VALUES(2)") == SQLITE_BUSY);
+        REQUIRE(app.run("ROLLBACK") == SQLITE_OK);
+    }
+    // A writer that starves takes the turn at its next read.
+    bool was_turn_taken() {
+        REQUIRE(app.run("SELECT count(*) FROM t") == SQLITE_OK);
+        auto control = Control::open(Layout(dir.path("app.db")).control(), false, false);
+        REQUIRE(control.ok());
+        return (*control)->turn.since_ns.load() != 0;
+    }
+    TempDir dir;
+    Connection app{dir.path("app.db"), kReplicas};
+    Connection other{dir.path("app.db"), kReplicas};
+};
 
 }  // namespace
 
@@ -158,6 +182,24 @@ TEST_CASE("extension: a commit rings a sleeping engine") {
     (*control)->wake_mode = static_cast<uint32_t>(WakeMode::asleep);
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
     CHECK((*control)->wake_word.load() == 1);
+}
+
+TEST_CASE_FIXTURE(TwoWriters, "extension: a writer whose snapshot is always old takes the turn") {
+    write_with_old_snapshot();
+    for (const Instant end = boot_now() + WriterTurn::kStarvedAfter; boot_now() < end;)
+        write_with_old_snapshot();
+    write_with_old_snapshot();
+    CHECK(was_turn_taken());
+}
+
+TEST_CASE_FIXTURE(TwoWriters, "extension: a writer's own commits do not make its snapshot old") {
+    sqlite3_stmt* cursor = nullptr;
+    sqlite3_prepare_v2(app.db, "SELECT * FROM sqlite_schema", -1, &cursor, nullptr);
+    REQUIRE(sqlite3_step(cursor) == SQLITE_ROW);
+    for (const Instant end = boot_now() + 2 * WriterTurn::kStarvedAfter; boot_now() < end;)
+        REQUIRE(app.run("INSERT INTO t VALUES(2)") == SQLITE_OK);
+    sqlite3_finalize(cursor);
+    CHECK_FALSE(was_turn_taken());
 }
 
 TEST_CASE("extension: without an engine the WAL stays until the last close") {

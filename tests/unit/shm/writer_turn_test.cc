@@ -81,11 +81,20 @@ TEST_CASE("writer turn: who reads and reads, or does not get WRITE, gives it bac
 TEST_CASE("writer turn: a writer starves beside many commits, not behind one long transaction") {
     WriterTurn turn;
     const Instant first{1}, late = first + WriterTurn::kStarvedAfter;
-    turn.was_refused(7, first);
+    turn.was_refused(7, false, first);
     CHECK_FALSE(turn.take_starving());
-    turn.was_refused(7, late);
+    turn.was_refused(7, false, late);
     CHECK_FALSE(turn.take_starving());
-    turn.was_refused(8, late);
+    turn.was_refused(8, false, late);
     CHECK(turn.take_starving());
     CHECK_FALSE(turn.take_starving());
+}
+
+TEST_CASE("writer turn: a writer starves sooner if commits wait for replicas") {
+    for (const bool commits_wait : {false, true}) {
+        WriterTurn turn;
+        turn.was_refused(7, commits_wait, Instant{1});
+        turn.was_refused(8, commits_wait, Instant{1} + WriterTurn::kStarvedAfterIfCommitsWait);
+        CHECK(turn.take_starving() == commits_wait);
+    }
 }
