@@ -72,10 +72,7 @@ class ReaderSlots {
         : below_(handle), above_(handle), pin_slot_(pin_slot) {}
 
     Result<bool> take_before(Instant deadline) {
-        for (;;) {
-            Result<bool> taken = take();
-            if (!taken || *taken || boot_now() >= deadline) return taken;
-        }
+        return poll_for_lock(deadline, [this] { return take(); });
     }
 
     // Runs a checkpoint up to `frame`. If that takes longer than `limit`, another thread releases

@@ -1,6 +1,19 @@
 #include "replicator/primary/capture/slot_lock.h"
 
+#include "replicator/os/event.h"
+
 namespace tanist {
+
+Result<bool> poll_for_lock(Instant deadline, const std::function<Result<bool>()>& take) {
+    constexpr Nanos kSpinLongest = 50us;  // two small transactions on another core
+    constexpr Nanos kPause = 20us;
+    for (const Instant began = boot_now();;) {
+        Result<bool> taken = take();
+        const Instant now = boot_now();
+        if (!taken || *taken || now >= deadline) return taken;
+        if (now - began > kSpinLongest) pause_for(kPause);
+    }
+}
 
 Result<bool> SlotLock::take(int first, int count) {
     Status locked = handle_.lock(first, count, true);
@@ -14,10 +27,7 @@ Result<bool> SlotLock::take(int first, int count) {
 }
 
 Result<bool> SlotLock::take_before(Instant deadline, int first, int count) {
-    for (;;) {
-        Result<bool> taken = take(first, count);
-        if (!taken || *taken || boot_now() >= deadline) return taken;
-    }
+    return poll_for_lock(deadline, [&] { return take(first, count); });
 }
 
 void SlotLock::release() {

@@ -1,10 +1,16 @@
 // An exclusive lock on slots of the wal-index, released at the end of its scope.
 #pragma once
 
+#include <functional>
+
 #include "replicator/os/clock.h"
 #include "replicator/sqlite/sqlite_handle.h"
 
 namespace tanist {
+
+// Calls `take` until it succeeds or fails, or until `deadline`, and at least once. SQLite's locks
+// wake nobody, so this polls. It spins only for a moment, because the holder may need this core.
+Result<bool> poll_for_lock(Instant deadline, const std::function<Result<bool>()>& take);
 
 class SlotLock {
   public:
@@ -17,7 +23,7 @@ class SlotLock {
     bool held() const { return count_ != 0; }
     // False: another process holds one of the slots. Requires: !held().
     Result<bool> take(int first, int count);
-    // Tries until `deadline`, at least once: there is no other way to wait for another process.
+    // The same with poll_for_lock().
     Result<bool> take_before(Instant deadline, int first, int count);
     void release();
 
