@@ -8,6 +8,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/local/write_hold.h"
+#include "replicator/shm/bypass.h"
 #include "replicator/shm/failed_wal_sync.h"
 
 namespace tanist {
@@ -36,8 +37,8 @@ constexpr Nanos kQuietShortest = 10ms;
 constexpr int kUnwatchedShare = 64;
 constexpr Nanos kUnwatchedShortest = 2ms;
 constexpr Nanos kUnwatchedLongest = 20ms;
-// A program that notifies reports each commit, but a watch would wake two threads for each of its
-// writes. So for this long after a notification the file is polled instead.
+// The extension reports each commit, but a watch of the WAL would wake two more threads, and slow
+// the writer down. So for this long after such a commit the WAL is polled instead.
 constexpr Nanos kNotifiesFor = 20ms;
 constexpr Nanos kPollBetweenNotifications = 10ms;
 constexpr Nanos kMaintainEvery = 100ms;
@@ -464,7 +465,8 @@ void CaptureLoop::sleep_until_woken() {
     }
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
-    if (!is_pack) watch_.arm(options_.layout.db + "-wal");
+    const bool is_reported = !is_pack && has_written_within(control_, kOnlyFile, kNotifiesFor);
+    if (!is_pack && !is_reported) watch_.arm(options_.layout.db + "-wal");
     // A pack's checkpoint writes page by page, and each write would wake two threads.
     const bool watches = !is_pack || pack_watches_.allows(boot_now());
     if (watches) watch_.arm_for_any_access(options_.layout.db);
@@ -472,6 +474,7 @@ void CaptureLoop::sleep_until_woken() {
     if (poll_again(longest)) {
         quiet_polls_ = 0;
     } else if (!stopping_.load()) {
+        if (is_reported) longest = std::min(longest, kPollBetweenNotifications);
         if (!watches) longest = std::min(longest, kWatchPackEvery);
         if (alone_since_.ns != 0) longest = std::min(longest, kPollBeforeRest);
         futex_wait(&control_->wake_word, wake_word, longest);

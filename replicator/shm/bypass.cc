@@ -32,6 +32,12 @@ void record_write_end(const Control& control, uint64_t file) {
     written_ns(control, file).store(boot_now().ns, std::memory_order_release);
 }
 
+bool has_written_within(const Control& control, uint64_t file, Nanos time) {
+    const Instant written{written_ns(control, file).load(std::memory_order_acquire)};
+    const Instant now = boot_now();
+    return written <= now && now - written < time;
+}
+
 void check_for_bypass(const Control& control, uint64_t file, Instant unchanged_at,
                       const std::string& path) {
     if (written_ns(control, file).load() >= unchanged_at.ns) return;

@@ -20,6 +20,9 @@ constexpr uint64_t kOnlyFile = 0;
 void record_write_begin(const Control& control, uint64_t file);
 void record_write_end(const Control& control, uint64_t file);
 
+// True if the extension's last write has ended within `time`, and no other has begun.
+bool has_written_within(const Control& control, uint64_t file, Nanos time);
+
 // The engine has found a commit that `path` did not have at `unchanged_at`. Zero: that is unknown.
 void check_for_bypass(const Control& control, uint64_t file, Instant unchanged_at,
                       const std::string& path);
