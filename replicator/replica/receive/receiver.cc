@@ -231,7 +231,7 @@ LateFiles Receiver::State::late_files_if_due() {
 void Receiver::State::ack() {
     ack_at.reset();
     last_ack = now;
-    session->credit_sent = session->credit.consumed();
+    session->credit_sent = session->credit.returned();
     Ack ack;
     ack.received = received.position.lsn;
     ack.durable = std::min(durable, ack.received);
@@ -268,7 +268,8 @@ Status Receiver::State::take_run(const Envelope& envelope, ByteView bytes) {
     if (run.records.empty() || (envelope.flags & kDataLast) == 0) return bad_length();
     for (const DeltaRecord& record : run.records) run.bytes += record.header.record_bytes();
     session->credit.part(run.bytes);
-    session->credit.accepted(kDataPrefixBytes + run.bytes);
+    const uint64_t size = bytes.size() + run.records.capacity() * sizeof(DeltaRecord);
+    session->credit.accepted(kDataPrefixBytes + run.bytes, run.bytes - std::min(run.bytes, size));
     const size_t wanted = wants_records(envelope) ? run.records.size() : 0;
     RecordAssembly::From from{envelope.lsn, envelope.offset, envelope.epoch};
     Status follows = ok_status();
@@ -299,7 +300,7 @@ Status Receiver::State::take_chunk(const Envelope& envelope, ByteView bytes) {
         if (kept && !assembly.open()) finish_record();
     }
     if (kept && ((envelope.flags & kDataLast) != 0) == assembly.open()) return bad_length();
-    session->credit.accepted(kDataPrefixBytes + chunk.plain.size() + chunk.images.bytes);
+    session->credit.accepted(kDataPrefixBytes + chunk.plain.size() + chunk.images.bytes, 0);
     return ok_status();
 }
 
@@ -465,7 +466,7 @@ void Receiver::State::on_time() {
     if (waiting && now - sync_heard >= kSyncStalledAfter) {
         return break_session(RefuseCode::unknown_session, "the sync connection went silent");
     }
-    bool credit_due = session->credit.consumed() - session->credit_sent >= kAckEveryBytes;
+    bool credit_due = session->credit.returned() - session->credit_sent >= kAckEveryBytes;
     if (credit_due || (ack_at && now >= *ack_at)) ack();
 }
 

@@ -27,7 +27,7 @@ struct Session {
     Epoch epoch;
     Opening opening = Opening::making_durable;
     CreditWindow credit;
-    uint64_t credit_sent = 0;  // consumed() at the last ack
+    uint64_t credit_sent = 0;  // returned() at the last ack
     int64_t echo_ns = 0;
     RunSplitter runs;
     bool takes_late_files = false;  // the primary does
