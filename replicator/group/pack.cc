@@ -267,13 +267,13 @@ Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
                      std::sscanf(row.text(8).c_str(), "%*s %" SCNd64, &file->changed_ns);
                  }));
     if (!file) return file;
-    const int64_t own_bytes = TANIST_TRY(
-        uint64_t{file->pages} * file->page_bytes <= limits::kLargeFileBytes
-            ? Result<int64_t>(INT64_MAX)
-            : integer("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
+    const uint64_t bytes = uint64_t{file->pages} * file->page_bytes;
+    if (bytes > file_bytes_max_)
+        file_bytes_max_ = TANIST_TRY(
+            integer("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
     if (file->id <= 0 || file->id > INT32_MAX || !std::has_single_bit(file->page_bytes) ||
         file->page_bytes < limits::kPageBytesMin || file->page_bytes > limits::kPageBytesMax ||
-        file->pages == 0 || file->pages > own_bytes / file->page_bytes)
+        file->pages == 0 || bytes > file_bytes_max_)
         return damaged();
     return file;
 }

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "replicator/apply/last_changes.h"
+#include "replicator/base/limits.h"
 #include "replicator/config/patterns.h"
 #include "replicator/group/threads/background.h"
 #include "replicator/shm/control_block.h"
@@ -164,6 +165,8 @@ class Pack {
     Statements sql_;
     const FileId id_;
     const std::atomic<bool>* interrupted_ = nullptr;
+    // No file is larger than its pack. SQLite compiles a PRAGMA at each call, so this is kept.
+    uint64_t file_bytes_max_ = limits::kLargeFileBytes;
     std::future<void> write_back_;
     uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
     int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet
