@@ -83,7 +83,9 @@ class S3Store final : public Store {
         Listing listing;
         TANIST_TRY(add_pages(prefix, after, listing));
         while (listing.may_end_early) {
-            const std::string last = listing.objects.empty() ? after : listing.objects.back().name;
+            // A reply lists its folders after its files, so the last name may not be the highest.
+            std::string last = after;
+            for (const StoredObject& object : listing.objects) last = std::max(last, object.name);
             const auto known = std::ssize(listing.objects);
             TANIST_TRY(add_pages(prefix, last, listing));
             // A versioned bucket of SeaweedFS repeats the name in `start-after`.
