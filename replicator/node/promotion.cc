@@ -209,21 +209,24 @@ Result<bool> has_other_history(const RunningRole& role, Position end, const Poll
 
 // For manual failover. If the histories of the last primary and a replica differ, the primary is
 // the one that has lost records. It notes that, so that its longer log blocks no other candidate.
+// That note needs the word of a member that may lead. `answers[i]` is from `members[i]`.
 void weigh_histories(PromotionPlan& plan, const Site& site, const RunningRole& role,
                      const MemberList& list, const NodeKey& self, Position end,
-                     std::span<const PolledStatus> answers) {
+                     std::span<const Member> members, std::span<const PolledStatus> answers) {
     const Member* primary = list.node_of(list.author);
     const bool has_led = primary != nullptr && primary->holds(self);
-    for (const PolledStatus& said : answers) {
+    for (size_t i = 0; i < answers.size(); ++i) {
+        const PolledStatus& said = answers[i];
         if (!said.reached || (primary != nullptr && said.endpoint == primary->endpoint)) continue;
         const Result<bool> differs = has_other_history(role, end, said);
         if (!differs) plan.unsafe.push_back(differs.error().message);
         if (!differs || !*differs) continue;
-        const Status kept = has_led ? keep_set_back(site, end.epoch) : ok_status();
+        const bool gives_way = has_led && list.may_lead(members[i].key);
+        const Status kept = gives_way ? keep_set_back(site, end.epoch) : ok_status();
         if (!kept) add_warning(plan, kept.error().message);
         plan.unsafe.push_back(
             said.endpoint + " has commits that this node lacks, as after a restore of the primary" +
-            (has_led ? "; promote that one" : ""));
+            (gives_way ? "; promote that one" : ""));
     }
 }
 
@@ -357,7 +360,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     read_status(status_json(site_.layout), Epoch{}, own);
     weigh_own(plan, own);
     if (config.manual() && role_.replica())
-        weigh_histories(plan, site_, role_, elections_.list(), elections_.self(), end, answers);
+        weigh_histories(plan, site_, role_, elections_.list(), elections_.self(), end, members,
+                        answers);
     const auto follows_another = [&](const PolledStatus& said) {
         return said.promise_seconds > 0 && said.holder != own.key;
     };

@@ -1,9 +1,10 @@
 """A node loses its log, or forgets its voters. It must not count for what it no longer knows."""
 import shutil
 import signal
+from unittest.mock import patch
 
 from groups import *
-from member_cases import keyed_cluster
+from member_cases import keyed_cluster, use_invitations
 from set_back_cases import set_back_in_place
 from sync_cases import A, B, start
 from voter_cases import elect, voters
@@ -157,10 +158,10 @@ def a_node_that_was_set_back_counts_with_the_first_commit_of_its_successor(lab):
     assert 'as after a restore' not in str(lab.tanist('promote', 'a', '--dry-run'))
 
 
-def three_single_nodes(lab):
+def three_single_nodes(lab, *options_of_c):
     create(A), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('ack = "durable:1"\n')
     with lab.failing_disk(SYNCS_FAIL='fails'):
-        [(start(lab, node), lab.add(A, node)) for node in 'bc']
+        start(lab, 'b'), lab.add(A, 'b'), start(lab, 'c'), lab.add(A, 'c', *options_of_c)
     start(lab, 'a'), shows(B), shows('c/x.db')
 
 
@@ -170,9 +171,9 @@ def fail_a_promotion(lab):
     os.remove('fails')
 
 
-def restore_primary(lab, further_commits=0):
+def restore_primary(lab, further_commits=0, options_of_c=()):
     """Its replicas have the row 1, and its directory does not. No daemon runs there."""
-    three_single_nodes(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), start(lab, 'a')
+    three_single_nodes(lab, *options_of_c), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'old']), start(lab, 'a')
     lab.program(A, "PRAGMA tanist_ack='applied:2'; INSERT INTO t VALUES(1);" + 'INSERT INTO ballast VALUES(1);' * further_commits)
     (program := lab.processes[-1]).kill(), program.wait()
     eventually(lambda: lab.must('status', B)['primary_synced'] == lab.must('status', A)['position']), lab.kill('a')
@@ -217,6 +218,15 @@ def a_restored_primary_that_was_demoted_while_it_ran_gives_way_at_its_promotion(
 
 
 @case
+def a_member_that_may_not_lead_cannot_make_a_former_primary_count_as_empty(lab):
+    with patch.dict(os.environ, TANIST_CURVE='true'):
+        use_invitations(lab), restore_primary(lab, options_of_c=['--no-lead']), fail_a_promotion(lab), write_alone(lab), start(lab, 'b')
+        eventually(lambda: lab.must('status', A)['role'] == 'replica'), lab.stop('b'), start(lab, 'c')
+    assert 'as after a restore' in (refusal := str(lab.tanist('promote', A, '--yes'))) and 'promote that one' not in refusal
+    assert 'set_back_in' not in lab.must('status', A)
+
+
+@case
 def the_other_history_of_a_former_primary_blocks_no_longer_candidate(lab):
     restore_primary(lab, 20), fail_a_promotion(lab), write_alone(lab), start(lab, 'b')
     eventually(lambda: lab.must('status', A)['role'] == 'replica'), start(lab, 'c'), lab.must('promote', B, '--yes'), shows(A, 1)
@@ -238,12 +248,16 @@ def a_restored_primary_that_has_booted_does_not_outrank_a_failed_candidate(lab):
     lab.must('promote', B, '--yes'), shows(A, 1)
 
 
-@case
-def a_failed_open_of_its_log_does_not_clear_a_restored_primary(lab):
-    restore_primary(lab), fail_a_promotion(lab), os.symlink('1 open:*/log/*.log', 'call')
+def start_without_its_log(lab):
+    os.symlink('1 open:*/log/*.log', 'call')
     with lab.failing_disk(CALL_FAILS='call'):
         daemon = lab.spawn_on('a', [lab.build + '/tanistd', '--db', A, '--listen', lab.endpoint('a')], 'a.log')
-    daemon.stdout.readline(), daemon.terminate(), daemon.wait(), start(lab, 'a')
+    daemon.stdout.readline(), daemon.terminate(), daemon.wait()
+
+
+@case
+def a_failed_open_of_its_log_does_not_clear_a_restored_primary(lab):
+    restore_primary(lab), fail_a_promotion(lab), start_without_its_log(lab), start(lab, 'a')
     assert 'set_back_in' in lab.must('status', A)
 
 
