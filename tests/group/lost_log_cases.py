@@ -262,6 +262,13 @@ def a_failed_open_of_its_log_does_not_clear_a_restored_primary(lab):
 
 
 @case
+def a_superseded_primary_that_could_not_open_its_log_is_fenced_after_a_boot(lab):
+    lab.own_machine('a'), restore_primary(lab), fail_a_promotion(lab), start_without_its_log(lab)
+    lab.stop('b'), lab.stop('c'), subprocess.run(['sync', '-f', 'a']), lab.cut_power('a'), start(lab, 'a')
+    assert lab.must('status', A)['role'] == 'fenced'
+
+
+@case
 def a_start_that_hears_nobody_does_not_clear_a_former_leader(lab):
     others = forget_voters_after_a_failover(lab, boots=False)
     [lab.stop(node) for node in others]

@@ -315,9 +315,11 @@ Status RoleChange::demote(const Superseded& news, const Result<bool>& was_set_ba
               {"newer", std::to_string(news.epoch.value)},
               {"by", news.by}});
     }
-    if (!was_set_back) return was_set_back.error();  // the next start judges again
-    if (*was_set_back) TANIST_TRY(keep_set_back(site_, role_.file().epoch));
-    TANIST_TRY(give_up(news.epoch));
+    Status judged = was_set_back ? ok_status() : was_set_back.error();
+    if (judged && *was_set_back) judged = keep_set_back(site_, role_.file().epoch);
+    // The fence must be durable in any case. If it names no successor, the next start judges again.
+    TANIST_TRY(give_up(judged ? news.epoch : role_.file().superseded_by));
+    if (!judged) return judged;
     if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);
     TANIST_TRY(become_replica(std::nullopt));
     role_.run_hook(HookEvent::demote, news.by, "superseded", 0);
