@@ -228,6 +228,17 @@ def a_program_of_the_former_file_is_not_taken_for_one_that_has_lost_its_lock(lab
 
 
 @case
+def a_file_that_is_replaced_while_the_engine_opens_it_shares_no_wal_with_the_former_one(lab):
+    need_close_that_ignores_the_index()
+    with lab.failing_disk(CALL_FAILS='call'):
+        single_pair(lab)
+    for nth in range(1, 5):
+        create('new.db', 7 + nth), os.symlink(f'{nth} wait:*/x.db-shm', 'call'), program(lab, 'a/x.db')('SELECT 1')
+        eventually(lambda: os.path.islink('call.seen')), os.rename('new.db', 'a/x.db'), os.remove('call'), os.remove('call.seen')
+        shows('b/x.db', 7 + nth), eventually(lambda: not os.path.exists('a/x.db-wal'))
+
+
+@case
 def a_new_daemon_does_not_share_the_wal_with_a_program_of_the_former_file(lab):
     need_close_that_ignores_the_index()
     single_pair(lab), program(lab, 'a/x.db')('SELECT 1'), lab.stop('a'), create('new.db', 7), os.rename('new.db', 'a/x.db')

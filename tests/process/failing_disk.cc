@@ -16,6 +16,7 @@
 //   $TANIST_CALL_FAILS names a link to "N PATTERN". The Nth call fails whose "NAME:PATH" matches;
 //   with 0 each one does. The names are open (EMFILE), read, stat, fsync (EIO), statx (ENOMEM),
 //   and room for statvfs (ENOSYS). A new N counts anew.
+//   With the name wait, that stat does not fail, but waits until the link is gone.
 //   $TANIST_STEP_ENDS names a link to "N stop" or "N fail". A step is a sync that commits do not
 //   need. All processes count together, in the size of `<link>.count`. After the Nth step the
 //   process stops, or the sync reports EIO. `<link>.seen` then links to the synced path.
@@ -180,6 +181,8 @@ extern "C" int openat(int directory, const char* name, int flags, ...) {
 
 extern "C" int stat(const char* path, struct stat* out) noexcept {
     if (is_chosen(std::string("stat:") + path)) return fail();
+    if (is_chosen(std::string("wait:") + path))
+        while (!target_of(std::getenv("TANIST_CALL_FAILS")).empty()) ::usleep(1000);
     return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
 }
 
