@@ -74,6 +74,12 @@ Records ReplicaShared::records_after(const LogPoint& point) const {
 
 Status ReplicaShared::begin_sync_log(const LogPoint& base) {
     sync_log.reset();
+    // A disk may have been mounted over this node. A sync would replace that disk's log and data.
+    if (control.was_removed()) {
+        lost_sync.store(true);
+        return Error{Errc::not_found,
+                     layout.directory + " was removed, so this replica starts again"};
+    }
     const LogOptions options = TANIST_TRY(log_options(layout, settings));
     sync_log = TANIST_TRY(sync_files().begin(log->group(), base, options));
     sync_durable_lsn.store(base.position.lsn.value);
