@@ -78,6 +78,12 @@ bool is_chosen(const std::string& call) {
     return ::symlink(call.c_str(), (std::string(order) + ".seen").c_str()) == 0 || errno == EEXIST;
 }
 
+// A pattern that begins with `*` orders failures only.
+bool orders_wait() {
+    const char* order = std::getenv("TANIST_CALL_FAILS");
+    return order != nullptr && target_of(order).find(" wait:") != std::string::npos;
+}
+
 int fail(int reason = EIO) {
     errno = reason;
     return -1;
@@ -181,8 +187,8 @@ extern "C" int openat(int directory, const char* name, int flags, ...) {
 
 extern "C" int stat(const char* path, struct stat* out) noexcept {
     if (is_chosen(std::string("stat:") + path)) return fail();
-    if (is_chosen(std::string("wait:") + path))
-        while (!target_of(std::getenv("TANIST_CALL_FAILS")).empty()) ::usleep(1000);
+    if (orders_wait() && is_chosen(std::string("wait:") + path))
+        while (orders_wait()) ::usleep(1000);
     return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
 }
 
