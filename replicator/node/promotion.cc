@@ -207,9 +207,9 @@ Result<bool> has_other_history(const RunningRole& role, Position end, const Poll
     return has_forked(TANIST_TRY(own), said);
 }
 
-// For manual failover. If the histories of the last primary and a replica differ, the primary is
-// the one that has lost records. It notes that, so that its longer log blocks no other candidate.
-// That note needs the word of a member that may lead. `answers[i]` is from `members[i]`.
+// For manual failover. If the histories of the last primary and a replica differ, the primary has
+// lost records. If that replica may lead, the primary marks itself as set back, so that its longer
+// log blocks no other candidate. `answers[i]` is from `members[i]`.
 void weigh_histories(PromotionPlan& plan, const Site& site, const RunningRole& role,
                      const MemberList& list, const NodeKey& self, Position end,
                      std::span<const Member> members, std::span<const PolledStatus> answers) {

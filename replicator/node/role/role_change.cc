@@ -317,7 +317,7 @@ Status RoleChange::demote(const Superseded& news, const Result<bool>& was_set_ba
     }
     Status judged = was_set_back ? ok_status() : was_set_back.error();
     if (judged && *was_set_back) judged = keep_set_back(site_, role_.file().epoch);
-    // The fence must be durable in any case. If it names no successor, the next start judges again.
+    // The fence must be durable in any case. Without a successor, the next start judges again.
     TANIST_TRY(give_up(judged ? news.epoch : role_.file().superseded_by));
     if (!judged) return judged;
     if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);

@@ -410,7 +410,7 @@ Result<Replayed> replay_or_give_up(const SqliteApi& api, const Layout& layout, L
     const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
     Result<Replayed> replayed = replay(api, layout, log, begun, control);
     if (replayed) return replayed;
-    // The start would log a gap, and the replicas would give up what a later try can replay.
+    // The start would log a gap, and the replicas would give up commits that can be replayed.
     Error error = std::move(replayed).error();
     if (error.code == Errc::no_space || (may_be_transient(error) && !error.is_bad_read))
         return error;

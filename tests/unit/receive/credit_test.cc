@@ -15,7 +15,7 @@ struct Credit : CreditWindow {
 
 }  // namespace
 
-TEST_CASE_FIXTURE(Credit, "credit: what deltas save returns at once, and the rest from the log") {
+TEST_CASE_FIXTURE(Credit, "credit: saved bytes return at once, and others when they are logged") {
     receive(1000, 900);
     CHECK(granted() == limits::kCreditWindowBytes + 900);
     taken(1000);
