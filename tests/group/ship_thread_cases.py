@@ -158,7 +158,15 @@ def an_engine_thread_takes_writes_after_forget_voters(lab):
     eventually(lambda: (lab.must('status', A)['failover'] or {}).get('gate') == 'open'), lab.must('pause', A)
     [lab.stop(node) for node in 'bca'], [lab.must('members', 'forget-voters', node + '/x.db') for node in 'abc'], start(lab, 'b')
     application(lab, """
-        commit(2)"""), shows(B, 1, 2)
+        commit(2), shows(B, 1, 2)""")
+
+
+@case
+def the_next_engine_ships_what_a_short_program_has_left(lab):
+    without_daemon(lab), lab.stop('b')
+    application(lab, """
+        commit(2)""")
+    start(lab, 'b'), start(lab, 'a'), shows(B, 1, 2)
 
 
 @case
