@@ -3,25 +3,16 @@
 #include <algorithm>
 #include <bit>
 
-#include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
-#include "replicator/sqlite/lock_holder.h"
 #include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
 namespace {
 
-// SQLite's locks (os_unix.c). All but the first are on the wal-index.
-constexpr ByteRange kSharedLock{0x40000002, 510};
-constexpr ByteRange kBackfillLock{123, 1};  // READ(0)
-constexpr ByteRange kRestartLock{127, 1};   // READ(4)
-constexpr ByteRange kWriteLock{120, 1};
-constexpr ByteRange kCheckpointLock{121, 1};
-constexpr ByteRange kConnectedLock{128, 1};
 // SQLite locks these eight bytes, and never reads or writes them (sqlite.org/walformat.html). The
 // first connection truncates the file, which clears them.
 constexpr size_t kIndexIdAt = 120;
@@ -31,26 +22,13 @@ constexpr int kIndexReadsMax = 100;
 constexpr Nanos kCountProvesFor = std::chrono::seconds(1);
 constexpr uint8_t kVersionWal = 2;
 
-Status open_once(File& file, const std::string& path, File::Mode mode) {
+}  // namespace
+
+Status FileView::open_once(File& file, const std::string& path, File::Mode mode) {
     if (file.is_open()) return ok_status();
     Result<File> opened = File::open_unchecked(path, mode);
     if (opened) file = std::move(*opened);
     return opened || opened.error().code == Errc::not_found ? ok_status() : opened.error();
-}
-
-}  // namespace
-
-Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
-                                                 WalOrigin wal) {
-    for (const char* suffix : {"-wal", "-shm", "-journal"}) {
-        const auto at = stamp_of(path + suffix);
-        if (!at && at.error().code != Errc::not_found) return Error{Errc::io, at.error().message};
-    }
-    const bool parses = wal == WalOrigin::unknown;
-    auto opened = SqliteHandle::open(
-        api, path, {.busy_timeout_ms = 0, .spares_index_users = false, .parses_schema = parses});
-    if (opened) (*opened)->leave_no_wal();
-    return opened;
 }
 
 bool FileView::is_connected() const {
@@ -68,7 +46,7 @@ Error FileView::changed() const {
 
 Status FileView::open_files(uint64_t inode) {
     const bool has_locks = connection_ || pinned_ || held_ != Held::nothing;
-    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) close();
+    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) TANIST_TRY(try_close());
     TANIST_TRY(open_once(file_, path_, File::Mode::read));
     const Result<FileStat> opened = file_.stat();
     if (!opened || opened->inode != inode) return changed();
@@ -86,7 +64,7 @@ Status FileView::refresh() {
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
     if (!stamp || stamp->bytes == 0) {
-        close();
+        TANIST_TRY(try_close());
         return stamp ? Error{Errc::not_found, path_ + " is empty"} : stamp.error();
     }
     TANIST_TRY(open_files(stamp->inode));
@@ -422,179 +400,6 @@ Status FileView::copy_to(File& out, const PageList& pages) {
     }
     TANIST_TRY(out.truncate(bytes()));
     return check();
-}
-
-// -- with a connection, or with a lock
-
-Status FileView::keep() {
-    if (connection_) return ok_status();
-    if (held_ != Held::wal && !recovery_.valid()) close();
-    if (!recovery_.valid()) TANIST_TRY(open_once(file_, path_, File::Mode::read));
-    const WalOrigin wal = held_ == Held::wal ? WalOrigin::known : WalOrigin::unknown;
-    auto opened = recovery_.valid() ? recovery_.get() : connect_to(api_, path_, wal);
-    // SQLite has played a journal back, and there is no WAL to keep.
-    if (!opened && !is_wal_mode_) return Error{Errc::busy, opened.error().message};
-    if (!opened) return opened.error();
-    connection_ = std::move(*opened);
-    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
-    return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
-}
-
-bool FileView::is_slow_to_recover() {
-    const auto is_large = [&](const char* suffix) {
-        const Result<FileStamp> stamp = stamp_of(path_ + suffix);
-        return stamp && stamp->bytes > limits::kLargeFileBytes;
-    };
-    if (is_kept() || !(is_large("-wal") || is_large("-journal"))) return false;
-    return !refresh() && is_left_over_;
-}
-
-bool FileView::begin_recovery() {
-    close();
-    if (open_once(file_, path_, File::Mode::read))
-        recovery_ = run_in_background([this] { return connect_to(api_, path_); });
-    return recovery_.valid();
-}
-
-Status FileView::pin() {
-    write_back_ = {};
-    pinned_ = true;
-    if (try_lock(index_, kBackfillLock, LockKind::shared) &&
-        try_lock(index_, kRestartLock, LockKind::shared))
-        return ok_status();
-    unpin();
-    return changed();
-}
-
-void FileView::unpin() {
-    if (!std::exchange(pinned_, false)) return;
-    unlock(index_, kBackfillLock);
-    unlock(index_, kRestartLock);
-}
-
-// Pages that it fails to write stay in the WAL.
-void FileView::begin_write_back() {
-    unpin();
-    if (!connection_ || !file_.is_in_place()) return;
-    write_back_ = {};
-    write_back_ =
-        run_in_background([this] { static_cast<void>(write_back_safely(api_, *connection_)); });
-}
-
-// With the locks of a connection, no close deletes the wal-index, and no open clears it.
-Status FileView::lock_wal() {
-    const bool locked = try_lock(index_, kWriteLock, LockKind::exclusive) &&
-                        try_lock(file_, kSharedLock, LockKind::shared) && is_connected() &&
-                        try_lock(index_, kConnectedLock, LockKind::shared);
-    held_ = Held::wal;
-    if (locked) return ok_status();
-    if (is_exclusive_)
-        return refused(path_ +
-                       " has an exclusive lock; if that lasts, end the program that has it");
-    return refused(LockHolder(index_.fd()).describe_writer(path_));
-}
-
-Status FileView::hold() {
-    Status done = refresh();
-    if (is_left_over_) done = refresh_steadily();
-    TANIST_TRY(reader_.refuse_if_overdue());
-    const bool is_in_use =
-        done || done.error().code == Errc::busy || done.error().code == Errc::refused;
-    if (held_ != Held::nothing || !is_in_use || (is_open_ && !done)) return done;
-    if (is_open_) {
-        done = lock_wal();
-    } else {
-        close();
-        TANIST_TRY(open_once(file_, path_, File::Mode::write));
-        held_ = Held::file;
-        done = try_lock(file_, kDatabaseLocks, LockKind::exclusive) ? ok_status() : changed();
-    }
-    if (done) done = refresh();
-    if (done && held_ == Held::nothing) done = changed();
-    if (!done) release();
-    return done;
-}
-
-void FileView::release() {
-    if (std::exchange(held_, Held::nothing) == Held::nothing) return;
-    unlock(index_, kWriteLock);
-    unlock(index_, kConnectedLock);
-    unlock(file_, kDatabaseLocks);
-}
-
-// A switchover marks many files, so only the removal of a mark is synced.
-Status FileView::commit_mark(bool marked) {
-    write_back_ = {};
-    TANIST_TRY(keep());
-    Bytes image(page_bytes_);
-    TANIST_TRY(read(1, image));
-    if (marked) set_replica_page_1(image);
-    FirstPages page(std::move(image), page_bytes_, pages_);
-    return WalWriter(*connection_, *connection_)
-        .commit_under_lock(page, marked ? Synchronous::normal : Synchronous::full);
-}
-
-// A connection without a WAL keeps page 1 in its cache until the change counter moves.
-Status FileView::write_mark(bool marked, FilePlace& known) {
-    uint8_t header[sizeof(DatabaseHeader)];
-    TANIST_TRY(read(1, header));
-    if (marked) set_replica_page_1(header);
-    for (const size_t at : kChangeCountersAt)
-        store_be32(header + at, load_be32(header + at) + !is_wal_mode_);
-    TANIST_TRY(file_.write_at(0, header));
-    const Result<FileStamp> stamp = age(path_);
-    if (stamp && known.stamp == place_.stamp) known.stamp = *stamp;
-    return ok_status();
-}
-
-Status FileView::set_mark(bool marked, FilePlace& known) {
-    TANIST_TRY(hold());
-    unpin();
-    const Status done = is_open_ ? commit_mark(marked) : write_mark(marked, known);
-    release();
-    return done;
-}
-
-Status commit_moved(SqliteHandle& database, const Bytes& image, int64_t successor, ByteView views) {
-    const Bytes images = moved_database(image, successor, views);
-    const auto page_bytes = static_cast<uint32_t>(image.size());
-    FirstPages pages(images, page_bytes, static_cast<uint32_t>(images.size() / page_bytes));
-    return WalWriter(database, database).commit_under_lock(pages, Synchronous::full);
-}
-
-Status FileView::commit_moved(int64_t successor, ByteView views) {
-    Bytes image(page_bytes_);
-    TANIST_TRY(read(1, image));
-    if (!connection_ || held_ != Held::wal) return changed();
-    return tanist::commit_moved(*connection_, image, successor, views);
-}
-
-Status FileView::commit_again() {
-    return connection_ && held_ == Held::wal ? commit_mark(false) : changed();
-}
-
-// If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
-// connection, the program's own close would have written that WAL back and deleted it.
-void FileView::close() {
-    if (recovery_.valid()) static_cast<void>(keep());
-    write_back_ = {};
-    unpin();
-    release();
-    const auto is_shared = [&] { return is_locked_by_other_process(index_, kConnectedLock); };
-    if (connection_ && !file_.is_in_place() && !has_other_users() &&
-        connection_->checkpoint_passive() && wal_.is_in_place() && !is_shared())
-        static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
-    if (connection_ && is_shared()) connection_->checkpoint_at_close(false);  // after a lost lock
-    // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.
-    const bool was_kept = std::exchange(connection_, nullptr) != nullptr;
-    if (reader_.is_reading()) return;  // a later close() or the destructor does the rest
-    if (was_kept && !wal_.is_in_place()) {
-        if (const auto wal = wal_.stat(); wal && wal->bytes > limits::kLargeFileBytes)
-            destroy_in_background(std::exchange(wal_, {}));
-    }
-    file_.close();
-    wal_.close();
-    index_.close();
 }
 
 }  // namespace tanist

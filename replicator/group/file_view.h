@@ -13,6 +13,7 @@
 // copy), busy (try again; keep() and pin() help), refused (try again; a connection would do harm).
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 
@@ -69,6 +70,11 @@ class FileView {
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }
     uint64_t bytes() const { return uint64_t{pages_} * page_bytes_; }
+    // A close would need long to write this file back.
+    bool is_large() const {
+        const uint32_t most = std::max(pages_, place_.wal.max_frame);
+        return uint64_t{most} * page_bytes_ >= limits::kLargeFileBytes;
+    }
     bool is_open() const { return is_open_; }        // a connection uses its WAL
     bool is_written() const { return is_written_; }  // a commit may follow without another write
     bool is_wal_mode() const { return is_wal_mode_; }
@@ -122,8 +128,8 @@ class FileView {
     bool recovers() const { return is_running(recovery_); }
     Status pin();  // requires is_open(); refresh() again
     void unpin();
-    // A passive checkpoint on another thread. Only refresh() and reading do not wait for it.
-    // Requires: keep().
+    // A passive checkpoint on another thread. Until it ends, pin() and try_close() are busy, and so
+    // is refresh() of a file that has left its path. Other calls may wait. Requires: keep().
     void begin_write_back();
     bool writes_back() const { return is_running(write_back_); }
     // Stops writers until release() or close(), and looks. If no connection uses a WAL, this stops
@@ -139,8 +145,19 @@ class FileView {
     // written and not published, and which a recovery would accept. Requires: keep() and hold().
     Status commit_again();
     void close();
+    // close() without a long wait. busy: a write-back runs. This call may have begun it.
+    Status try_close();
 
   private:
+    // SQLite's locks (os_unix.c). All but the first are on the wal-index.
+    static constexpr ByteRange kSharedLock{0x40000002, 510};
+    static constexpr ByteRange kBackfillLock{123, 1};  // READ(0)
+    static constexpr ByteRange kRestartLock{127, 1};   // READ(4)
+    static constexpr ByteRange kWriteLock{120, 1};
+    static constexpr ByteRange kCheckpointLock{121, 1};
+    static constexpr ByteRange kConnectedLock{128, 1};
+
+    static Status open_once(File& file, const std::string& path, File::Mode mode);
     Status open_files(uint64_t inode);
     Status read_wal(uint64_t at, MutableBytes out) const;
     Result<WalHeader> read_wal_header() const;  // busy: it is not that of `place_`
@@ -164,6 +181,7 @@ class FileView {
     Status commit_mark(bool marked);
     Status write_mark(bool marked, FilePlace& known);
     Error changed() const;
+    Status refuse_if_writing_back() const;
     // For the wal-index, which a program may have cut. Always busy: a switchover must wait.
     Error why_unread(const Error& error) const {
         return error.is_bad_read ? Error{Errc::busy, error.message} : changed();
@@ -178,6 +196,7 @@ class FileView {
     std::unique_ptr<SqliteHandle> connection_;
     std::future<Result<std::unique_ptr<SqliteHandle>>> recovery_;
     std::future<void> write_back_;
+    bool is_leaving_ = false;  // try_close() has begun `write_back_`
     bool pinned_ = false;
     enum class Held { nothing, wal, file } held_ = Held::nothing;
 

@@ -396,7 +396,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         work.suspects = {job->file().tag, view.place(), job->suspects()};
     const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
-        view.close();
+        TANIST_TRY(view.try_close());
         work.due = boot_now() + kRecoverAfter;
         return ok_status();
     }
@@ -458,9 +458,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     }
     // A closed connection leaves only the stamp to prove that the file is unchanged.
     const bool is_settled = !view.is_written() && !view.is_exclusive() && view.place().stamp_counts;
-    const bool is_large = view.bytes() >= limits::kLargeFileBytes;
-    const bool stays = view.is_kept() && ((is_large && !(work.is_written_back && is_settled)) ||
-                                          view.has_passive_reader());
+    const bool owes_write_back = view.is_large() && !(work.is_written_back && is_settled);
+    const bool stays = view.is_kept() && (owes_write_back || view.has_passive_reader());
     // With an empty WAL, a close asks before it takes its lock.
     work.releases &= view.is_kept() ? stays && !view.has_other_users()
                                     : !view.place().stamp_counts &&
@@ -573,7 +572,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     drop_job(work);
     if (error.code == Errc::busy || error.code == Errc::refused || error.code == Errc::no_space)
         work.unfinished = unfinished;
-    if (!work.view.is_kept() || error.code != Errc::busy) work.view.close();
+    if (!work.view.is_kept() || error.code != Errc::busy) static_cast<void>(work.view.try_close());
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
     // A file that never was a database has no commits at risk.
