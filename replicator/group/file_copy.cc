@@ -559,11 +559,14 @@ Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     if (marked && !may_save(bytes_max)) return false;
     view.close();
     // A user's copy of a database has the mark, too.
-    const bool was_ours = known_.tag != 0 || TANIST_TRY(pack.count_changes(name_)) != 0;
+    // The count reads all changes, and each deletion or rename leads here without a file.
+    const bool is_absent = !marked && marked.error().code == Errc::not_found;
+    const bool was_ours =
+        known_.tag != 0 || (!is_absent && TANIST_TRY(pack.count_changes(name_)) != 0);
     if (marked || (was_ours && is_no_database(marked.error()) && has_lost_header(path_))) {
         TANIST_TRY(
             set_aside(doubted_ || !was_ours ? layout_.diverged_files() : layout_.removed(), false));
-    } else if (marked.error().code != Errc::not_found && !is_no_database(marked.error()) &&
+    } else if (!is_absent && !is_no_database(marked.error()) &&
                !(marked.error().code == Errc::io && known_.tag == 0)) {
         return marked.error();
     }
