@@ -26,6 +26,7 @@ constexpr std::string_view kPackSchema =
     "CREATE TABLE changes(number INTEGER PRIMARY KEY, txn, name, old_name, previous, old_tag, "
     "pages);";
 
+constexpr int64_t kFileIdMax = INT32_MAX - 1;  // the first key of the next id is positive, too
 constexpr int64_t kChangesKept = 65536;
 constexpr int64_t kChangesDroppedTogether = 256;
 constexpr size_t kListedPagesMax = 1u << 18;
@@ -408,11 +409,16 @@ Status Pack::set_patterns(const Patterns& patterns) {
                     {view_of(patterns.lines())});
 }
 
+// Rising ids keep the pages of a new file at the end of their table. If databases come and go for
+// years, the ids reach their limit, and a new file takes any free one.
 Result<PackedFile> Pack::add(uint32_t page_bytes) {
-    TANIST_TRY(sql_.run("INSERT INTO files(page_bytes) VALUES(?)", {int64_t{page_bytes}}));
-    const Result<int64_t> id = integer("SELECT last_insert_rowid()");
-    if (!id || *id > INT32_MAX) return id ? damaged() : id.error();
-    return PackedFile{.id = *id, .page_bytes = page_bytes};
+    const int64_t highest = TANIST_TRY(integer("SELECT max(id) FROM files"));
+    int64_t id = highest >= 0 && highest < kFileIdMax ? highest + 1 : 0;
+    while (id == 0 || TANIST_TRY(integer("SELECT count(*) FROM files WHERE id = ?", {id})) != 0)
+        id = 1 + static_cast<int64_t>(random_u64() % kFileIdMax);
+    TANIST_TRY(
+        sql_.run("INSERT INTO files(id, page_bytes) VALUES(?, ?)", {id, int64_t{page_bytes}}));
+    return PackedFile{.id = id, .page_bytes = page_bytes};
 }
 
 // An UPDATE of equal size writes only those pages of the pack whose bytes change.

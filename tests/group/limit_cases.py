@@ -338,3 +338,10 @@ def max_lag_bounds_what_a_bulk_load_of_a_group_can_lose(lab):
 def a_connection_takes_the_wal_bound_of_the_service(lab):
     create('a/x.db'), lab.must('init', 'a'), lab.start('a', '--wal-bytes-max', '2MiB')
     assert lab.connect('a/x.db').execute('PRAGMA journal_size_limit').fetchall() == [(2 << 20,)]
+
+
+@case
+def a_group_takes_new_databases_after_its_highest_file_id(lab):
+    lab.cluster(), lab.stop('a'), run('a/.group', f'INSERT INTO files(id, page_bytes) VALUES({2**31 - 2}, 4096)')
+    create('a/x.db', 1), create('a/y.db', 2), create('a/z.db', 3), lab.start('a'), shows('b/z.db', 3)
+    lab.stop('a'), lab.start('a'), become_equal('a', 'b'), lab.must('verify', 'a')
