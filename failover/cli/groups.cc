@@ -121,8 +121,10 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
         // SQLite would join such a file with any WAL beside it.
         if (files.differing.contains(name)) continue;
         const Result<Integrity> found = find_damage(linked_sqlite(), layout.path_of(name));
-        const std::string damage = found ? found->damage : found.error().message;
-        if (!damage.empty()) damaged[name] = damage;
+        // A database may be deleted or renamed meanwhile. A lock proves no damage either.
+        if (!found && !is_missing_or_empty(layout.path_of(name)))
+            unchecked[name] = found.error().message;
+        if (found && !found->damage.empty()) damaged[name] = found->damage;
         if (found && !found->unchecked.empty()) unchecked[name] = found->unchecked;
     }
     const size_t equal = files.names.size() - files.differing.size();

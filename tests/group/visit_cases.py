@@ -112,3 +112,13 @@ def a_deep_verification_joins_no_restored_file_of_a_group_with_the_former_wal(la
     create(A, 1), shutil.copy(A, 'backup'), shutil.copy(A, 'new'), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(2)')
     shows(B, 1, 2), lab.processes[-1].kill(), lab.kill('a'), os.rename('new', A), lab.tanist('verify', 'a', '--deep')
     assert filecmp.cmp(A, 'backup', shallow=False)
+
+
+@case
+def a_deep_verification_calls_no_database_damaged_that_is_deleted_meanwhile(lab):
+    create('a/job.db'), create('a/x.db'), lab.cluster(), os.symlink('a/x.db', 'hang')
+    with lab.failing_disk(OWN_READS_HANG='hang'):
+        report = beside(lab.tanist, 'verify', 'a', '--deep')
+        eventually(lambda: os.path.exists('hang.seen'))  # job.db is compared by now
+    os.remove('a/job.db'), os.remove('hang')
+    assert report.result()['files']['damaged'] == report.result()['files']['unchecked'] == {}
