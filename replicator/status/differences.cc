@@ -206,6 +206,14 @@ std::string why_node_differs(const Layout& layout, Role role) {
            layout.differs();
 }
 
+std::string why_file_differs(const Layout& group, const std::string& name) {
+    if (is_missing_or_empty(group.path_of(name)))
+        return "the pack has this database, but its file here is missing or not complete yet";
+    const Result<NameSet> names = read_names(group.differing());
+    if (!names) return names.error().message;
+    return names->contains(name) ? "its file differs from the pack; see the node's problem" : "";
+}
+
 std::string describe_changed_file(const Layout& layout, Role role) {
     if (role == Role::replica || layout.is_group() || !path_exists(layout.changed())) return "";
     return "the database file was touched, or written past SQLite, so the replicas may differ; "

@@ -39,6 +39,8 @@ void count_verified(Json& status);
 Status keep_differs(const Layout& layout, bool differs);
 // "" if neither this node's database nor a file of its group is known to differ.
 std::string why_node_differs(const Layout& layout, Role role);
+// For a database that the pack has. "" if its file is there, and is not known to differ.
+std::string why_file_differs(const Layout& group, const std::string& name);
 // "" unless a single primary owes a gap for a change of its file. Without proof of a restore, that
 // gap waits for the last close.
 std::string describe_changed_file(const Layout& layout, Role role);

@@ -511,7 +511,7 @@ void add_database(Json& status, const Layout& layout, const std::string& name,
     Json& asked = status["databases"]["asked"];
     asked = {{"name", name},
              {"bytes", bytes ? Json(*bytes) : Json()},
-             {"problem", bytes ? "" : bytes.error().message}};
+             {"problem", bytes ? why_file_differs(layout, name) : bytes.error().message}};
     for (const GroupProblem& problem : read_group_problems(layout)) {
         if (problem.name == name) asked["problem"] = problem.sentence;
     }

@@ -270,9 +270,9 @@ def a_replica_keeps_its_pack_while_no_file_has_a_diverged_commit(lab):
     assert lab.saved('c') == [[1], [1]]
 
 
-def verify_after_damage(lab, offset, content):
+def verify_after_damage(lab, offset, content, *options):
     """The replica's disk changes x.db beneath the file system, so the file keeps its stamp."""
-    lab.own_machine('b'), create('a/x.db', "'good'", megabytes=3), lab.cluster()
+    lab.own_machine('b'), create('a/x.db', "'good'", megabytes=3), lab.cluster('ab', *options)
     subprocess.run(['sync', '-f', 'b'], check=True)
     block = subprocess.check_output(['/sbin/debugfs', '-R', f'bmap /x.db {offset // 4096}', 'b.disk'], stderr=subprocess.DEVNULL)
     with open('b.disk', 'r+b', 0) as disk:

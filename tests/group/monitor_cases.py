@@ -5,6 +5,7 @@ import struct
 import urllib.request
 
 from crowd_cases import frozen
+from disk_cases import verify_after_damage
 from groups import *
 from member_cases import keyed_cluster, switch_over
 from voter_cases import elect
@@ -161,14 +162,40 @@ def a_watched_line_shows_holds_problems_and_an_unknown_lag(lab):
         eventually(lambda: re.search(r'silent behind unknown .*\| .*done nothing', watched_line(lab, 'b')))
 
 
-@case
-def a_probe_for_one_database_fails_while_that_database_is_absent_or_stuck(lab):
+def probes_of(lab, node):
+    """Returns a function from a path to the status of its answer."""
     def answer(path):
         try:
             return urllib.request.urlopen(f'http://{address}{path}').status
         except urllib.error.HTTPError as error:
             return error.code
+    address = lab.nodes[node].stdout.readline().split()[-1]
+    return answer
+
+
+@case
+def a_probe_for_one_database_fails_while_that_database_is_absent_or_stuck(lab):
     create('a/good.db'), os.makedirs('b/stuck.db'), os.chmod('b', 0o700), lab.cluster('ab', '--http', '127.0.0.1:*'), create('a/stuck.db')
-    address = lab.nodes['b'].stdout.readline().split()[-1]
+    answer = probes_of(lab, 'b')
     eventually(lambda: 'stuck.db' in str(lab.databases('b')['problems']) and answer('/replica?database=good.db') == 200)
     assert answer('/replica?database=stuck.db') == answer('/replica?database=absent.db') == 503
+
+
+@case
+def a_probe_for_a_new_database_fails_until_the_replica_has_its_file(lab):
+    create('a/good.db'), create('new', 1, megabytes=6)
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        lab.cluster('ab', '--http', '127.0.0.1:*')
+    answer = probes_of(lab, 'b')
+    os.symlink('b/*new.db*', 'hang'), os.rename('new', 'a/new.db'), eventually(lambda: os.path.exists('hang.seen'))
+    eventually(lambda: answer('/replica?database=good.db') == 200)
+    assert answer('/replica?database=new.db') == 503
+    os.remove('hang'), eventually(lambda: answer('/replica?database=new.db') == 200)
+
+
+@case
+def a_probe_for_one_database_fails_if_its_file_differs_from_the_pack(lab):
+    create('a/good.db'), verify_after_damage(lab, 2 << 20, b'damage', '--http', '127.0.0.1:*')
+    answer = probes_of(lab, 'b')
+    eventually(lambda: answer('/replica?database=good.db') == 200)
+    assert answer('/replica?database=x.db') == 503 and 'differs' in lab.databases('b/x.db')['asked']['problem']
