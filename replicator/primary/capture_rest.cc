@@ -118,6 +118,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
     CaptureOptions capture{.wal_bytes_max = options_.settings.wal_bytes_max,
                            .epoch = options_.epoch,
                            .clean_stop_path = options_.layout.clean_stop(),
+                           .db_inode = file_lock_.id().inode,
                            .database_is_at_log_end = options_.database_is_at_log_end,
                            .file_was_unchanged = std::exchange(left_in_use_, false),
                            .barrier = options_.barrier,
@@ -147,9 +148,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
 // A new engine cannot see the former file's locks. Its sign is a used index and an unlocked file.
 void CaptureLoop::doubt_index_if_replaced(const FileStat& file) {
     const uint64_t seen = control_->primary_file.inode.load();
-    // If the file was replaced during the last attach, `seen` is of the new file already.
-    const bool is_replaced = moved_lock_.is_open() || (seen != 0 && seen != file.inode);
-    if (!is_replaced || !is_index_used_by_others(options_.layout.db)) return;
+    if (seen == 0 || seen == file.inode || !is_index_used_by_others(options_.layout.db)) return;
     index_may_be_of_former_file_ |=
         !file_lock_.others() || (moved_lock_.is_open() && moved_lock_.others());
 }

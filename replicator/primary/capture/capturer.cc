@@ -53,7 +53,7 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
         return inode == 0 ? kNoInode : inode;
     };
     state->index_inode = TANIST_TRY(inode_of(handle.path() + "-shm"));
-    state->db_inode = TANIST_TRY(inode_of(handle.path()));
+    state->db_inode = options.db_inode;
     const std::string birth = birth_of(handle.path() + "-wal");
     state->wal_birth = hash64(view_of(birth.empty() ? options.wal_birth : birth));
     state->wal_inode = TANIST_TRY(inode_of(handle.path() + "-wal"));

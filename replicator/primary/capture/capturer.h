@@ -33,6 +33,8 @@ struct CaptureOptions {
     uint64_t wal_bytes_max = 64u << 20;  // beyond it the engine restarts the WAL itself
     Epoch epoch;                         // of this primary
     std::string clean_stop_path;         // Layout::clean_stop()
+    // Of the file that the connections have open. Another file may have its path by now.
+    uint64_t db_inode = 0;
     // The database is exactly at the log's end: a replica that was just promoted, before anybody
     // may write. The WAL points in its log are another machine's.
     bool database_is_at_log_end = false;

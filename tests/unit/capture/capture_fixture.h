@@ -110,6 +110,7 @@ class Primary {
         start_capture();
     }
     void start_capture() {
+        options.db_inode = stat_path(path).value().inode;
         Result<std::unique_ptr<Capturer>> started =
             Capturer::start(*handle, *checkpoints, *log, control, options);
         INFO((started.ok() ? "" : started.error().message));
