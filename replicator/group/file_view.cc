@@ -46,7 +46,7 @@ Error FileView::changed() const {
 
 Status FileView::open_files(uint64_t inode) {
     const bool has_locks = connection_ || pinned_ || held_ != Held::nothing;
-    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) TANIST_TRY(try_close());
+    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) close();
     TANIST_TRY(open_once(file_, path_, File::Mode::read));
     const Result<FileStat> opened = file_.stat();
     if (!opened || opened->inode != inode) return changed();
@@ -64,7 +64,7 @@ Status FileView::refresh() {
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
     if (!stamp || stamp->bytes == 0) {
-        TANIST_TRY(try_close());
+        close();
         return stamp ? Error{Errc::not_found, path_ + " is empty"} : stamp.error();
     }
     TANIST_TRY(open_files(stamp->inode));
@@ -205,7 +205,9 @@ Status FileView::read_file_state(LockKind users) {
     return corrupt(path_ + " is shorter than its header says; restore or remove it");
 }
 
-bool FileView::has_other_users() const { return is_locked_by_other_process(file_, kDatabaseLocks); }
+bool FileView::has_other_users() const {
+    return file_.is_open() && is_locked_by_other_process(file_, kDatabaseLocks);
+}
 
 bool FileView::has_passive_reader() const {
     return had_passive_reader_ && has_other_users() && !may_have_other_name(path_);

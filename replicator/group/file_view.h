@@ -13,7 +13,6 @@
 // copy), busy (try again; keep() and pin() help), refused (try again; a connection would do harm).
 #pragma once
 
-#include <algorithm>
 #include <memory>
 #include <optional>
 
@@ -70,11 +69,6 @@ class FileView {
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }
     uint64_t bytes() const { return uint64_t{pages_} * page_bytes_; }
-    // A close would need long to write this file back.
-    bool is_large() const {
-        const uint32_t most = std::max(pages_, place_.wal.max_frame);
-        return uint64_t{most} * page_bytes_ >= limits::kLargeFileBytes;
-    }
     bool is_open() const { return is_open_; }        // a connection uses its WAL
     bool is_written() const { return is_written_; }  // a commit may follow without another write
     bool is_wal_mode() const { return is_wal_mode_; }
@@ -115,11 +109,14 @@ class FileView {
 
     // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
     Status keep();
-    bool is_kept() const { return connection_ != nullptr || recovery_.valid(); }
+    bool is_kept() const { return connection_ != nullptr || recovery_.valid() || writes_back(); }
+    bool is_large() const;  // the file or its WAL; requires keep()
     // True: the close of this view would drop the locks of the other's connection.
     bool would_unlock(const FileView& other) const {
         if (!other.is_kept() || !file_.is_open()) return false;
-        const Result<FileStat> mine = file_.stat(), theirs = other.file_.stat();
+        const Result<FileStat> mine = file_.stat();
+        const Result<FileStat> theirs =
+            other.file_.is_open() ? other.file_.stat() : other.closed_file_;
         return path_ == other.path_ || !mine || !theirs || mine->id() == theirs->id();
     }
     bool is_slow_to_recover();  // looks again: what a killed program left is large
@@ -128,10 +125,11 @@ class FileView {
     bool recovers() const { return is_running(recovery_); }
     Status pin();  // requires is_open(); refresh() again
     void unpin();
-    // A passive checkpoint on another thread. Until it ends, pin() and try_close() are busy, and so
-    // is refresh() of a file that has left its path. Other calls may wait. Requires: keep().
+    // A passive checkpoint on another thread. Meanwhile pin() is busy, and refresh() and reading go
+    // on. Other calls wait for it. Requires: keep().
     void begin_write_back();
-    bool writes_back() const { return is_running(write_back_); }
+    bool writes_back() const { return is_running(write_back_); }  // or closes: see begin_close()
+    Instant write_back_began() const { return write_back_began_; }
     // Stops writers until release() or close(), and looks. If no connection uses a WAL, this stops
     // readers, too.
     Status hold();
@@ -145,8 +143,12 @@ class FileView {
     // written and not published, and which a recovery would accept. Requires: keep() and hold().
     Status commit_again();
     void close();
-    // close() without a long wait. busy: a write-back runs. This call may have begun it.
-    Status try_close();
+    // True: close() would wait for another thread, write a large file back, or free its pages.
+    bool is_slow_to_close() const;
+    // Runs close() on another thread, or else here. That counts as a write-back.
+    void begin_close();
+    // True: refresh() would first close a file that has left its path, or wait for begin_close().
+    bool needs_close() const;
 
   private:
     // SQLite's locks (os_unix.c). All but the first are on the wal-index.
@@ -181,7 +183,7 @@ class FileView {
     Status commit_mark(bool marked);
     Status write_mark(bool marked, FilePlace& known);
     Error changed() const;
-    Status refuse_if_writing_back() const;
+    Status open_before_connection();
     // For the wal-index, which a program may have cut. Always busy: a switchover must wait.
     Error why_unread(const Error& error) const {
         return error.is_bad_read ? Error{Errc::busy, error.message} : changed();
@@ -196,7 +198,8 @@ class FileView {
     std::unique_ptr<SqliteHandle> connection_;
     std::future<Result<std::unique_ptr<SqliteHandle>>> recovery_;
     std::future<void> write_back_;
-    bool is_leaving_ = false;  // try_close() has begun `write_back_`
+    Instant write_back_began_;
+    Result<FileStat> closed_file_ = FileStat{};  // by begin_close()
     bool pinned_ = false;
     enum class Held { nothing, wal, file } held_ = Held::nothing;
 

@@ -4,12 +4,21 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
 #include "replicator/group/file_view.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/lock_holder.h"
 #include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
+namespace {
+
+bool has_large_size(const File& file) {
+    const Result<FileStat> found = file.stat();
+    return found && found->bytes >= limits::kLargeFileBytes;
+}
+
+}  // namespace
 
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path,
                                                  WalOrigin wal) {
@@ -24,43 +33,51 @@ Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std
     return opened;
 }
 
+// After a long recovery, these paths may lead to a new database, whose WAL close() must not remove.
+Status FileView::open_before_connection() {
+    TANIST_TRY(open_once(file_, path_, File::Mode::read));
+    return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
+}
+
 Status FileView::keep() {
     if (connection_) return ok_status();
     if (held_ != Held::wal && !recovery_.valid()) close();
-    if (!recovery_.valid()) TANIST_TRY(open_once(file_, path_, File::Mode::read));
+    if (!recovery_.valid()) TANIST_TRY(open_before_connection());
     const WalOrigin wal = held_ == Held::wal ? WalOrigin::known : WalOrigin::unknown;
     auto opened = recovery_.valid() ? recovery_.get() : connect_to(api_, path_, wal);
     // SQLite has played a journal back, and there is no WAL to keep.
     if (!opened && !is_wal_mode_) return Error{Errc::busy, opened.error().message};
     if (!opened) return opened.error();
     connection_ = std::move(*opened);
+    if (file_.is_in_place() && !wal_.is_in_place()) wal_.close();  // a last close came in between
     TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
     return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
 }
 
+bool FileView::is_large() const { return has_large_size(file_) || has_large_size(wal_); }
+
+// A journal lacks the appended pages, which the rollback cuts off.
 bool FileView::is_slow_to_recover() {
-    const auto is_large = [&](const char* suffix) {
+    const auto is_long = [&](const char* suffix) {
         const Result<FileStamp> stamp = stamp_of(path_ + suffix);
         return stamp && stamp->bytes > limits::kLargeFileBytes;
     };
-    if (is_kept() || !(is_large("-wal") || is_large("-journal"))) return false;
+    if (is_kept()) return false;
+    if (!is_long("-wal") && !is_long("-journal") &&
+        !(is_long("") && path_exists(path_ + "-journal")))
+        return false;
     return !refresh() && is_left_over_;
 }
 
 bool FileView::begin_recovery() {
     close();
-    if (open_once(file_, path_, File::Mode::read))
+    if (open_before_connection())
         recovery_ = run_in_background([this] { return connect_to(api_, path_); });
     return recovery_.valid();
 }
 
-Status FileView::refuse_if_writing_back() const {
-    if (!writes_back()) return ok_status();
-    return Error{Errc::busy, path_ + " waits for a checkpoint; if that lasts, look at its disk"};
-}
-
 Status FileView::pin() {
-    TANIST_TRY(refuse_if_writing_back());
+    if (writes_back()) return changed();
     pinned_ = true;
     if (try_lock(index_, kBackfillLock, LockKind::shared) &&
         try_lock(index_, kRestartLock, LockKind::shared))
@@ -80,6 +97,7 @@ void FileView::begin_write_back() {
     unpin();
     if (!connection_ || !file_.is_in_place()) return;
     write_back_ = {};
+    write_back_began_ = boot_now();
     write_back_ =
         run_in_background([this] { static_cast<void>(write_back_safely(api_, *connection_)); });
 }
@@ -176,18 +194,33 @@ Status FileView::commit_again() {
     return connection_ && held_ == Held::wal ? commit_mark(false) : changed();
 }
 
-// The checkpoint in close() then finds nothing to do.
-Status FileView::try_close() {
-    TANIST_TRY(refuse_if_writing_back());
-    if (connection_ && !file_.is_in_place() && is_large() && !std::exchange(is_leaving_, true)) {
-        unpin();
-        write_back_ = run_in_background([this] {
-            if (!has_other_users()) static_cast<void>(connection_->checkpoint_passive());
-        });
-        TANIST_TRY(refuse_if_writing_back());
-    }
-    close();
-    return ok_status();
+bool FileView::is_slow_to_close() const {
+    if (writes_back() || recovers()) return true;
+    if (reader_.is_reading()) return false;  // its descriptors must stay
+    if (!is_kept()) return place_.stamp.bytes >= limits::kLargeFileBytes && !file_.is_in_place();
+    FilePlace now;
+    return is_large() &&
+           (!file_.is_in_place() || !read_index(now) || now.backfilled != now.wal.max_frame);
+}
+
+void FileView::begin_close() {
+    if (recovery_.valid()) static_cast<void>(keep());
+    write_back_ = {};
+    unpin();
+    release();
+    closed_file_ = file_.stat();
+    const auto rest = std::make_shared<FileView>(api_, path_);
+    rest->connection_ = std::move(connection_);
+    std::swap(rest->file_, file_);
+    std::swap(rest->wal_, wal_);
+    std::swap(rest->index_, index_);
+    write_back_began_ = boot_now();
+    write_back_ = run_in_background([rest] { rest->close(); });
+}
+
+bool FileView::needs_close() const {
+    if (writes_back() && !connection_) return true;
+    return !recovers() && (!file_.is_in_place() || !index_.is_in_place());
 }
 
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
@@ -195,21 +228,21 @@ Status FileView::try_close() {
 void FileView::close() {
     if (recovery_.valid()) static_cast<void>(keep());
     write_back_ = {};
-    is_leaving_ = false;
     unpin();
     release();
     const auto is_shared = [&] { return is_locked_by_other_process(index_, kConnectedLock); };
-    if (connection_ && !file_.is_in_place() && !has_other_users() &&
-        connection_->checkpoint_passive() && wal_.is_in_place() && !is_shared())
+    // A program of a new file at this path may have put its own commits into that WAL.
+    const auto is_ours = [&] { return wal_.is_in_place() && !is_shared(); };
+    if (connection_ && !file_.is_in_place() && !has_other_users() && is_ours() &&
+        connection_->checkpoint_passive() && is_ours())
         static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
     if (connection_ && is_shared()) connection_->checkpoint_at_close(false);  // after a lost lock
     // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.
     const bool was_kept = std::exchange(connection_, nullptr) != nullptr;
     if (reader_.is_reading()) return;  // a later close() or the destructor does the rest
-    if (was_kept && !wal_.is_in_place()) {
-        if (const auto wal = wal_.stat(); wal && wal->bytes > limits::kLargeFileBytes)
-            destroy_in_background(std::exchange(wal_, {}));
-    }
+    const bool was_long = uint64_t{place_.wal.max_frame} * page_bytes_ >= limits::kLargeFileBytes;
+    if ((was_kept || was_long) && !wal_.is_in_place() && has_large_size(wal_))
+        destroy_in_background(std::exchange(wal_, {}));
     file_.close();
     wal_.close();
     index_.close();

@@ -1,30 +1,46 @@
-"""A killed program leaves a large WAL. While the primary's daemon writes it back, the other databases commit."""
+"""A program is killed with a large WAL or journal. While the primary's daemon cleans up, the other databases commit."""
+import shutil
+
 from crowd_cases import frozen
 from groups import *
 
-LONG_COMMIT = 'INSERT INTO ballast VALUES(randomblob(6000000))'
+LONG_COMMIT = 'INSERT INTO ballast VALUES(randomblob(6000000)); INSERT INTO t VALUES(1)'
 
 
-def kill_import(lab, script=LONG_COMMIT, megabytes=8):
-    """No sync of big.db returns on the primary until the link `hang` is gone."""
-    create('a/big.db', megabytes=megabytes), create('a/x.db')
-    with lab.failing_disk(SYNCS_HANG='hang'):
+def start_group(lab, megabytes=8, journal='wal', **hooks):
+    """Without other hooks, no sync of big.db returns on the primary until the link `hang` is gone."""
+    create('a/big.db', megabytes=megabytes, journal=journal), create('a/x.db')
+    with lab.failing_disk(**hooks or {'SYNCS_HANG': 'hang'}):
         lab.cluster()
     os.symlink('a/big.db*', 'hang')
+
+
+def killed(script=LONG_COMMIT):
     subprocess.run([sys.executable, '-c', f"""if 1:
         import os, sqlite3
-        (db := sqlite3.connect('a/big.db')).executescript(
-            'PRAGMA synchronous=OFF; PRAGMA wal_autocheckpoint=0; {script}; INSERT INTO t VALUES(1)')
+        (db := sqlite3.connect('a/big.db')).executescript('PRAGMA synchronous=OFF; PRAGMA wal_autocheckpoint=0; {script}')
         os._exit(0)"""], check=True)
 
 
-def write_back_hangs():
-    eventually(lambda: os.path.exists('hang.seen'))
+def hangs(link='hang'):
+    eventually(lambda: os.path.exists(link + '.seen'))
 
 
-def others_commit_until_the_status_names_it(lab):
-    db = lab.waiting('a/x.db', timeout=f'{PATIENCE // 4}s')
-    eventually(lambda: insert(db, 1) or 'big.db waits for a checkpoint' in str(lab.databases('a'))), os.remove('hang')
+def write_back_hangs(lab):
+    start_group(lab), killed(), hangs()
+
+
+def recovery_hangs(lab):
+    """Until the link `slow` is gone."""
+    start_group(lab, SYNCS_HANG='hang', WRITES_HANG='slow'), os.symlink('a/big.db-shm*', 'slow')
+    with frozen(lab, 'a'):
+        killed()
+    hangs('slow')
+
+
+def others_commit(lab):
+    """The second commit is in a later round than any change of big.db so far. Then the disk works again."""
+    hangs(), (db := lab.waiting('a/x.db', timeout=f'{PATIENCE // 4}s')), insert(db, 1), insert(db, 2), os.remove('hang')
 
 
 def remove_import():
@@ -32,41 +48,82 @@ def remove_import():
         os.remove(path)
 
 
+def is_closed(lab):
+    eventually(lambda: not any('big.db' in path for path in lab.open_files('a')))
+
+
 @case
 def other_commits_go_on_if_a_killed_import_resumes_during_its_write_back(lab):
-    kill_import(lab), write_back_hangs(), (db := stock('a/big.db').thing).executescript('PRAGMA synchronous=OFF;' + LONG_COMMIT)
-    others_commit_until_the_status_names_it(lab), become_equal('a', 'b')
+    write_back_hangs(lab), (db := stock('a/big.db').thing).executescript('PRAGMA synchronous=OFF;' + LONG_COMMIT)
+    eventually(lambda: 'big.db waits for a checkpoint' in str(lab.databases('a'))), others_commit(lab)
+    become_equal('a', 'b'), eventually(lambda: not lab.databases('a')['problems'])
 
 
 @case
 def other_commits_go_on_if_a_killed_import_is_deleted_during_its_write_back(lab):
-    kill_import(lab), write_back_hangs(), shows('b/big.db', 1), remove_import()
-    others_commit_until_the_status_names_it(lab), eventually(lambda: removed('b') == [[1]])
+    write_back_hangs(lab), shows('b/big.db', 1), remove_import(), others_commit(lab)
+    eventually(lambda: removed('b') == [[1]]), is_closed(lab)
 
 
 @case
 def other_commits_go_on_if_a_killed_import_starts_anew_during_its_write_back(lab):
-    kill_import(lab), write_back_hangs(), remove_import(), create('a/big.db', 2)
-    others_commit_until_the_status_names_it(lab), shows('b/big.db', 2)
+    write_back_hangs(lab), remove_import(), create('a/big.db', 2), others_commit(lab), shows('b/big.db', 2)
 
 
 @case
-def other_commits_go_on_if_a_killed_import_is_moved_away_before_its_write_back(lab):
-    kill_import(lab), eventually(lambda: 'POSIX' in locks_on('a/big.db', lab.nodes['a'].pid)), shows('b/big.db', 1)
-    with frozen(lab, 'a'):  # on a slow machine the write-back has begun, as in the cases above
-        os.rename('a/big.db', 'a/big.db.old')
-    others_commit_until_the_status_names_it(lab), eventually(lambda: not os.path.exists('a/big.db-wal'))
-    assert values('a/big.db.old') == [1]
+def other_commits_go_on_if_a_killed_import_is_moved_away_during_its_recovery(lab):
+    recovery_hangs(lab), os.rename('a/big.db', 'a/big.db.old'), os.remove('slow'), others_commit(lab), is_closed(lab)
+    assert values('a/big.db.old') == [1] and not os.path.exists('a/big.db-wal')
 
 
 @case
 def other_commits_go_on_if_a_killed_import_has_left_a_small_file_with_a_large_wal(lab):
-    kill_import(lab, 'REPLACE INTO ballast(rowid, b) VALUES(1, randomblob(500000));' * 20, megabytes=0), write_back_hangs()
-    insert(lab.waiting('a/x.db', timeout=f'{PATIENCE // 4}s'), 1), os.remove('hang')
-    eventually(lambda: not os.path.exists('a/big.db-wal')), become_equal('a', 'b')
+    start_group(lab, megabytes=0), killed('REPLACE INTO ballast(rowid, b) VALUES(1, randomblob(500000));' * 20)
+    others_commit(lab), is_closed(lab), become_equal('a', 'b')
+
+
+@case
+def other_commits_go_on_if_a_killed_import_has_left_a_small_journal(lab):
+    start_group(lab, megabytes=0, journal='delete'), killed('PRAGMA cache_size=10; BEGIN;' + LONG_COMMIT)
+    others_commit(lab), eventually(lambda: not os.path.exists('a/big.db-journal')), become_equal('a', 'b')
+
+
+@case
+def other_commits_go_on_if_a_killed_import_does_not_fit_into_the_pack(lab):
+    lab.small_disk('a'), start_group(lab, megabytes=0), killed('INSERT INTO ballast VALUES(randomblob(35000000))')
+    others_commit(lab)
+
+
+@case
+def other_commits_go_on_while_the_pages_of_a_killed_import_are_freed(lab):
+    start_group(lab, megabytes=0, OWN_READS_HANG='slow', CLOSES_HANG='hang'), os.remove('hang')
+    os.symlink('a/big.db (deleted)', 'hang'), os.symlink('a/big.db', 'slow'), create('new', megabytes=8)
+    os.rename('new', 'a/big.db'), hangs('slow'), os.remove('a/big.db'), os.remove('slow'), others_commit(lab), is_closed(lab)
 
 
 @case
 def a_killed_import_confirms_small_commits_during_its_own_write_back(lab):
-    kill_import(lab), write_back_hangs()
-    insert(lab.waiting('a/big.db', timeout=f'{PATIENCE // 4}s'), 2), shows('b/big.db', 1, 2), os.remove('hang')
+    write_back_hangs(lab), insert(lab.waiting('a/big.db', timeout=f'{PATIENCE // 4}s'), 2), shows('b/big.db', 1, 2), os.remove('hang')
+
+
+@case
+def the_recovery_of_a_killed_import_removes_no_wal_of_the_next_database(lab):
+    recovery_hangs(lab), remove_import(), create('a/big.db'), killed('INSERT INTO t VALUES(2)')
+    os.remove('slow'), os.remove('hang'), shows('b/big.db', 2)
+
+
+@case
+def a_killed_import_that_was_moved_away_gets_no_commit_of_the_next_database(lab):
+    recovery_hangs(lab), os.remove('hang'), os.remove('slow'), shows('b/big.db', 1)
+    with frozen(lab, 'a'):  # on a slow machine the daemon has closed the file by now
+        os.rename('a/big.db', 'a/big.db.old'), shutil.copy('a/big.db.old', 'a/big.db')
+        (db := stock('a/big.db').thing).executescript('PRAGMA wal_autocheckpoint=0; INSERT INTO t VALUES(2)')
+    eventually(lambda: not any('big.db.old' in path for path in lab.open_files('a')))
+    assert 2 not in values('a/big.db.old')
+
+
+@case
+def a_backup_over_a_killed_import_raises_no_alarm_during_the_write_back(lab):
+    write_back_hangs(lab), create('backup', 2), os.rename('backup', 'a/big.db')
+    eventually(lambda: 'big.db' in str(lab.databases('a')['problems'])), os.remove('hang'), shows('b/big.db', 2)
+    assert 'damaged' not in lab.must('status', 'a')['notice']

@@ -7,6 +7,7 @@
 //   With $TANIST_SYNCS_HANG only that thread waits there, until the link is gone.
 //   $TANIST_WRITES_HANG and $TANIST_REMOVALS_HANG do the same for pwrite64 and remove.
 //   SQLite calls pwrite64. $TANIST_OWN_WRITES_HANG is for pwrite, which Tanist calls.
+//   With $TANIST_CLOSES_HANG a close waits. The path of a deleted file ends in " (deleted)".
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
 //   With $TANIST_OWN_READS_HANG a pread waits. With $TANIST_STATS_ARE_SLOW a statx takes 50 ms.
 //   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
@@ -168,6 +169,13 @@ extern "C" ssize_t pwrite(int fd, const void* in, size_t count, off_t offset) {
     while (is_ordered("TANIST_OWN_WRITES_HANG", path_of(fd))) ::usleep(1000);
     if (is_ordered("TANIST_OWN_WRITES_ARE_SLOW", path_of(fd))) ::usleep(200000);
     return real(pwrite, "pwrite")(fd, in, count, offset);
+}
+
+extern "C" int close(int fd) {
+    while (std::getenv("TANIST_CLOSES_HANG") != nullptr &&
+           is_ordered("TANIST_CLOSES_HANG", path_of(fd)))
+        ::usleep(1000);
+    return real(close, "close")(fd);
 }
 
 extern "C" int remove(const char* path) noexcept {

@@ -206,7 +206,7 @@ void Packer::clear_work() {
 void Packer::start_over(const std::string& name) {
     Work& work = touch(name);
     drop_job(work);
-    work.view.close();
+    try_close(work.view);
 }
 
 // True: there was a request. Changes are read last, so they include what preceded the requests.

@@ -5,7 +5,7 @@
 // does not change costs an entry in the ledger and nothing else.
 //
 // The packer has one thread, and a Worker for comparisons and for pages that are not cached. Each
-// overdue read keeps a thread. At most four more serve checkpoints, recoveries, saves and
+// overdue read keeps a thread. At most four more serve checkpoints, closes, recoveries, saves and
 // catch-ups. Any other thread may call the public functions.
 #pragma once
 
@@ -173,10 +173,11 @@ class Packer {
     Status leave_behind(const std::map<std::string, PackedFile>& files);
     Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();
-    // packer_file.cc
+    // packer_catch_up.cc
     Result<bool> check_readers(const std::string& name);
     Result<bool> prepare_catch_up(const std::string& name, bool doubted);
     Result<bool> catch_up(const std::string& name);
+    // packer_file.cc
     void remember_loss(const Work& work, const PackJob& job);
     void drop_former_losses(const std::vector<std::string>& packed_names);
     void record_losses();
@@ -190,6 +191,8 @@ class Packer {
     void drop_job(Work& work);
     const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
+    bool try_close(FileView& view);
+    Status wait_for_write_back(const std::string& name, Work& work);
     void wait_for_disk(const std::string& name, Work& work, Instant since);
     void retry(const std::string& name, Work& work, const Error& error);
     // packer_gate.cc

@@ -29,7 +29,7 @@ constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr int kBrokenReadsMax = 3;
 constexpr size_t kLongJobsMax = 32, kLongJobsForCommits = 48, kLongJobsForAwaited = 64;
 constexpr size_t kOverdueReadsMax = 8;  // each has a thread; then the packer waits for the disk
-constexpr size_t kInBackgroundMax = 2;  // checkpoints, recoveries and saves
+constexpr size_t kInBackgroundMax = 2;  // checkpoints, closes, recoveries and saves
 
 // The longer something has lasted, the less it matters when its end is seen.
 Instant next_poll(Instant since) {
@@ -50,23 +50,6 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
     TANIST_TRY(check_room(name + " has lost commits; saving them", needed, layout.directory));
     TANIST_TRY(extract(*pack, *packed, {.path = path, .synced = true}));
     return tag;
-}
-
-// Makes a file equal to the pack, and durable. Updates `known` after a failure, too.
-Status update_durably(const SqliteApi& api, const Layout& layout, Pack& pack,
-                      const std::string& name, KnownFile& known, bool doubted) {
-    if (Status alone = refuse_readers_of_lost_wal(layout.path_of(name)); !alone)
-        return std::move(alone).error().in(name + " takes no writes yet");
-    FileCopy copy(api, layout, name, known, doubted);
-    Result<bool> updated = copy.update(pack, UINT64_MAX);
-    copy.close();
-    known = copy.known();
-    if (!updated)
-        return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
-    Status synced = sync_database(layout.path_of(name));
-    if (synced) return synced;
-    known.tag = tag_of_earlier_boot(known.tag);
-    return std::move(synced).error().in(name + " is not durable, and takes no writes yet");
 }
 
 void report_checksums(Control& control, FileView& view, const std::string& name) {
@@ -175,6 +158,8 @@ Status Packer::advance(const std::string& name, Work& work) {
             work.due = settled;
             return ok_status();
         }
+        if (work.view.needs_close() && !try_close(work.view))
+            return wait_for_write_back(name, work);
         const Status viewed = refresh(name, work);
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
         work.absent_since = {};
@@ -193,83 +178,6 @@ Status Packer::advance(const std::string& name, Work& work) {
         TANIST_TRY(work.job->record_other_wal(*pack_, work.view));
     work.due = boot_now();
     return done ? finish_job(name, work) : ok_status();
-}
-
-// Fails while another process has a removed WAL of this file open. One search serves all files for
-// a second. False: it has not ended yet.
-Result<bool> Packer::check_readers(const std::string& name) {
-    auto& search = reader_search_;
-    const std::string path = layout_.path_of(name);
-    if (!path_exists(path + "-wal")) return true;  // update_durably() asks the locks then
-    if (!search.outcome.valid() && boot_now() >= search.expires) {
-        search.outcome = run_in_background([] { return UsersOfRemovedWals::find(); });
-        if (!search.outcome.valid()) return needs_thread(name);
-    }
-    if (is_running(search.outcome)) return false;
-    if (search.outcome.valid()) {
-        search.found = search.outcome.get();
-        search.expires = boot_now() + 1s;
-    }
-    Status alone = search.found.refuse(path);
-    if (!alone) return std::move(alone).error().in(name + " takes no writes yet");
-    return true;
-}
-
-// Updates a large file beside the rounds. True: catch_up() has little left to do. Files take turns,
-// because after a rename two threads would write one file.
-Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
-    auto& job = long_catch_up_;
-    if (job.outcome.valid() && job.name == name) {
-        if (is_running(job.outcome)) return false;
-        const Status outcome = job.outcome.get();
-        ledger_.set(name, job.known);
-        TANIST_TRY(outcome);
-        return true;
-    }
-    if (!TANIST_TRY(check_readers(name))) return false;
-    const PackedFile packed = TANIST_TRY(pack_->find(name)).value_or(PackedFile{});
-    const Result<FileStamp> file = stamp_of(layout_.path_of(name));
-    const bool is_same_file = job.outcome.valid() && packed.tag == job.tag;
-    const uint64_t bytes =
-        std::max(uint64_t{packed.pages} * packed.page_bytes, file ? file->bytes : 0);
-    if (bytes <= limits::kLargeFileBytes && !is_same_file) return true;
-    if (job.outcome.valid()) return false;
-    job.name = name;
-    job.tag = packed.tag;
-    job.known = ledger_.get(name);
-    ledger_.distrust(name);  // a stop or a rename may miss a failed sync
-    job.outcome = run_in_background([this, &job, doubted]() -> Status {
-        const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
-        pack->interrupt_at(stopping_);
-        TANIST_TRY(pack->begin_read());
-        if (TANIST_TRY(pack->find(job.name)).value_or(PackedFile{}).tag != job.tag)
-            return Error{Errc::busy, job.name + " is being renamed, and takes no writes yet"};
-        const Status done = update_durably(api_, layout_, *pack, job.name, job.known, doubted);
-        if (done || !pack->failed()) return done;
-        return Error{Errc::io, done.error().message + "; if that lasts, run tanist switchover"};
-    });
-    return !job.outcome.valid();
-}
-
-// A promotion or a removed WAL has left this file behind the pack, with a closed gate. False: it
-// must wait.
-Result<bool> Packer::catch_up(const std::string& name) {
-    NameSet doubted = TANIST_TRY(read_doubted(layout_));
-    const bool is_doubted = doubted.erase(name) != 0;
-    if (!TANIST_TRY(prepare_catch_up(name, is_doubted))) return false;
-    KnownFile known = ledger_.get(name);
-    const Status updated = update_durably(api_, layout_, *pack_, name, known, is_doubted);
-    ledger_.set(name, known);
-    TANIST_TRY(updated);
-    TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
-    TANIST_TRY(write_names(layout_.doubted(), doubted));
-    TANIST_TRY(pack_->set_place(name, {.identity = known.place.stamp.identity()}));
-    NameSet rest = behind_;
-    rest.erase(name);
-    TANIST_TRY(write_names(layout_.behind(), rest));
-    behind_ = std::move(rest);
-    control_->group.files_lead.store(behind_.empty());
-    return true;
 }
 
 Status Packer::refresh(const std::string& name, Work& work) {
@@ -394,9 +302,10 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
     if (job->is_long() && view.check())
         work.suspects = {job->file().tag, view.place(), job->suspects()};
+    if (job->is_long() && view.writes_back() && !draining_) return wait_for_write_back(name, work);
     const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
-        TANIST_TRY(view.try_close());
+        try_close(view);
         work.due = boot_now() + kRecoverAfter;
         return ok_status();
     }
@@ -458,10 +367,11 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     }
     // A closed connection leaves only the stamp to prove that the file is unchanged.
     const bool is_settled = !view.is_written() && !view.is_exclusive() && view.place().stamp_counts;
-    const bool owes_write_back = view.is_large() && !(work.is_written_back && is_settled);
-    const bool stays = view.is_kept() && (owes_write_back || view.has_passive_reader());
+    const bool stays =
+        view.is_kept() &&
+        ((view.is_large() && !(work.is_written_back && is_settled)) || view.has_passive_reader());
     // With an empty WAL, a close asks before it takes its lock.
-    work.releases &= view.is_kept() ? stays && !view.has_other_users()
+    work.releases &= view.is_kept() ? (stays || view.is_slow_to_close()) && !view.has_other_users()
                                     : !view.place().stamp_counts &&
                                           (view.place().wal.max_frame == 0 || view.is_closing());
     if (!work.releases || draining_) {
@@ -476,7 +386,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     work.overwritten &= work.changed;
     work.reported_since = work.pending_since = work.changed ? view.place().seen : Instant();
     ledger_.set_problem(name, ok_status());
-    if (!stays && !draining_) view.close();
+    if (!stays && !draining_ && !try_close(view)) return wait_for_write_back(name, work);
     if (work.changed) return ok_status();
     if (draining_) {
         work.due = {INT64_MAX};
@@ -553,6 +463,31 @@ Status Packer::forget(const std::string& name, Work& work) {
     return ok_status();
 }
 
+// A slow close would hold up all files, so it gets a thread. False: it has not ended. Call again.
+bool Packer::try_close(FileView& view) {
+    if (draining_ || !view.is_slow_to_close()) {
+        view.close();
+        return true;
+    }
+    if (!view.writes_back() && !view.recovers() && ++in_background_ <= kInBackgroundMax)
+        view.begin_close();
+    view.unpin();
+    return false;
+}
+
+// That wait is no failure of the file, so a stop waits for its commits.
+Status Packer::wait_for_write_back(const std::string& name, Work& work) {
+    work.view.unpin();
+    work.changed = true;
+    work.due = boot_now() + kSavePoll;
+    if (work.view.writes_back() && boot_now() - work.view.write_back_began() >= kHangIsProblemAfter)
+        ledger_.set_problem(
+            name, Error{Errc::busy,
+                        work.view.path() +
+                            " waits for a checkpoint; unless it is very large, look at its disk"});
+    return ok_status();
+}
+
 // The job stays, because a slow disk would otherwise never let it end.
 void Packer::wait_for_disk(const std::string& name, Work& work, Instant since) {
     overdue_reads_ += since >= round_at_;
@@ -572,7 +507,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     drop_job(work);
     if (error.code == Errc::busy || error.code == Errc::refused || error.code == Errc::no_space)
         work.unfinished = unfinished;
-    if (!work.view.is_kept() || error.code != Errc::busy) static_cast<void>(work.view.try_close());
+    if (!work.view.is_kept() || error.code != Errc::busy) try_close(work.view);
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
     // A file that never was a database has no commits at risk.

@@ -557,8 +557,10 @@ Status Packer::find_renames() {
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {
         const auto& [to, file, known] = rename;
-        start_over(from);
-        start_over(to);
+        for (const std::string& name : {from, to}) {
+            start_over(name);
+            work_.at(name).view.close();  // a look at the new name would drop a connection's locks
+        }
         TANIST_TRY(pack_->rename(file, from, to));
         ledger_.set(to, known);
         control_->group.renamed.fetch_add(1);
