@@ -80,7 +80,7 @@ class PackJob {
     size_t steps() const { return steps_; }
     size_t image_bytes() const { return images_.size() * file_.page_bytes; }  // not staged
     bool has_changed() const { return !changed_.empty(); }
-    // A mark or the end of a move changes only page 1.
+    // A mark changes only page 1.
     bool has_changed_data() const { return has_changed() && changed_.back() != 1; }
     // Whether it compares each page of a file that has one of these lives.
     bool reads_all_of(const std::set<int64_t>& lives) const {

@@ -525,3 +525,15 @@ def a_move_leaves_a_write_protected_database_alone(lab):
 @case
 def a_move_warns_if_the_new_file_has_another_mode(lab):
     assert 'another mode' in move_as_nobody(lab, 'chgrp 50 a/x.db; chmod 664 a/x.db')['warning']
+
+
+@case
+def a_move_is_no_commit_without_the_extension(lab):
+    create('a/x.db', 1), lab.cluster('ab', ack='durable:1'), lab.cluster('cd'), lab.must('move', 'a/x.db', '--to', 'c')
+    assert lab.must('status', 'a')['bypassed_seconds_ago'] is None
+
+
+@case
+def a_backup_names_a_database_that_a_move_has_emptied(lab):
+    two_groups(lab), lab.must('move', 'a/x.db', '--to', 'c')
+    assert 'empty after a move: x.db' in lab.must('backup', 'a', 'copy')['warning']

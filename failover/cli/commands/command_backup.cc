@@ -165,6 +165,8 @@ Exit run_backup(const Options& options) {
         return Error(current.error()).in(options.out + " was written, but is not complete");
     const std::string& unchecked = layout.is_group() ? found.unchecked : done->unchecked;
     if (!unchecked.empty()) warning += (warning.empty() ? "" : "; also, ") + unchecked;
+    if (!found.moved.empty())
+        warning += (warning.empty() ? "" : "; also, ") + ("empty after a move: " + found.moved);
     const bool checked = !options.no_check && unchecked.empty();
     const std::string position = done->position ? to_string(*done->position) : "";
     return print_done({{"database", layout.db},

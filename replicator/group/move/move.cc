@@ -10,6 +10,7 @@
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
+#include "replicator/shm/bypass.h"
 #include "replicator/sqlite/btree/failing_views.h"
 #include "replicator/sqlite/database_header.h"
 
@@ -443,7 +444,9 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     }
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
+    record_write_begin(move.from.control, move.from.first->inode);  // or it counts as a bypass
     const Status marked = move.view.commit_moved(move.to.first->identity(), move.views);
+    record_write_end(move.from.control, move.from.first->inode);
     move.view.release();
     const Result<Lsn> gone = marked ? move.from.await(kWritersWaitLongest) : marked.error();
     if (!gone) return may_have_moved(gone.error());
