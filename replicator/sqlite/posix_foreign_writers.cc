@@ -54,7 +54,10 @@ std::string owner_of_wal(const Databases& dbs, const std::string& descriptor,
                          const std::string& target) {
     if (!dbs.wal_names.contains(base_name(target))) return "";
     const auto found = dbs.by_wal.find(id_of(descriptor).value_or(FileId{}));
-    return found == dbs.by_wal.end() ? "" : found->second;
+    // The WAL of another database may have got that inode since the scan began.
+    const bool is_own =
+        found != dbs.by_wal.end() && base_name(target) == base_name(found->second) + "-wal";
+    return is_own ? found->second : "";
 }
 
 // The database that the process reaches as `its_db`, by another name or directory, or "".
@@ -86,6 +89,7 @@ void drop_mapped(const std::string& process, std::set<std::string>& dbs) {
 std::set<std::string> written_by(const std::string& process, const Databases& dbs) {
     std::set<std::string> same_wal;
     std::set<std::string> other_wal;
+    std::map<std::string, std::string> links;  // by database
     for (const std::string& descriptor : or_none(list_directory(process + "/fd"))) {
         const std::string link = process + "/fd/" + descriptor;
         const std::string target = link_target(link);
@@ -93,10 +97,15 @@ std::set<std::string> written_by(const std::string& process, const Databases& db
         std::string db = owner_of_wal(dbs, link, target);
         const bool is_same = !db.empty();
         if (!is_same) db = reached_by_other_name(dbs, process, target.substr(0, target.rfind('-')));
-        if (!db.empty() && is_open_for_writing(process, descriptor))
-            (is_same ? same_wal : other_wal).insert(db);
+        if (db.empty() || !is_open_for_writing(process, descriptor)) continue;
+        (is_same ? same_wal : other_wal).insert(db);
+        if (is_same) links[db] = link;
     }
     if (!same_wal.empty()) drop_mapped(process, same_wal);
+    // A connection that has closed meanwhile has no mapping either.
+    std::erase_if(same_wal, [&](const std::string& db) {
+        return owner_of_wal(dbs, links[db], link_target(links[db])) != db;
+    });
     same_wal.merge(other_wal);
     return same_wal;
 }
@@ -176,9 +185,11 @@ Result<std::vector<WalUser>> find_wal_users(const std::string& control, const Pa
 }
 
 ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool other_names) {
-    if (scan_processes(dbs, other_names).empty()) return {};
+    std::vector<std::string> suspects;
+    for (const auto& [db, writers] : scan_processes(dbs, other_names)) suspects.push_back(db);
+    if (suspects.empty()) return {};
     pause_for(kOpeningTakes);
-    return scan_processes(dbs, other_names);
+    return scan_processes(suspects, other_names);
 }
 
 std::string find_foreign_writers(const std::string& db, bool other_names) {
