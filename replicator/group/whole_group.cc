@@ -206,19 +206,53 @@ Status await_removal(const Layout& layout, const Control& control, Pack& pack,
     return ok_status();
 }
 
-// A file that is gone or empty has no commit. One that was replaced meanwhile gets no answer.
-Status await_answer(const Layout& layout, const Control& control, const std::string& name,
-                    uint64_t inode, PackQuestion& question, Instant began) {
+// An empty file has no commit. False: the file has left this name, so it gets no answer.
+Result<bool> await_answer(const Layout& layout, const Control& control, const std::string& name,
+                          uint64_t inode, PackQuestion& question, Instant began) {
     for (; !question.answer(control); pause_for(1ms)) {
         const Result<FileStamp> stamp = stamp_of(layout.path_of(name));
-        if (stamp ? stamp->bytes == 0 || stamp->inode != inode
-                  : stamp.error().code == Errc::not_found)
-            break;
+        if (stamp ? stamp->inode != inode : stamp.error().code == Errc::not_found) return false;
+        if (stamp && stamp->bytes == 0) break;
         TANIST_TRY(stamp ? check_name(name) : stamp.error());
         TANIST_TRY(refuse_problem(layout, control, name, began));
         TANIST_TRY(check_packer(layout, control));
     }
-    return ok_status();
+    return true;
+}
+
+using StampedFiles = std::vector<std::pair<std::string, FileStamp>>;  // zeros: stat has failed
+
+Result<StampedFiles> list_stamped(const Layout& layout, const std::string& only) {
+    StampedFiles files;
+    for (const std::string& name : TANIST_TRY(list_files(layout, "", {}, only))) {
+        if (!only.empty() && name != only) continue;
+        const Result<FileStamp> stamp = stamp_of(layout.path_of(name));
+        files.emplace_back(name, stamp ? *stamp : FileStamp{});
+    }
+    return files;
+}
+
+// Adds to `late`. Returns the identities of the files that have left their names without an answer.
+std::set<int64_t> await_answers(const Layout& layout, const Control& control,
+                                const StampedFiles& files, Instant began,
+                                std::map<std::string, std::string>& late) {
+    std::set<int64_t> left;
+    WakePipe pipe;
+    for (size_t first = 0; first < files.size(); first += kQuestionsAtOnce) {
+        const auto some = std::span(files).subspan(
+            first, std::min<size_t>(kQuestionsAtOnce, files.size() - first));
+        std::vector<PackQuestion> questions;
+        for (const auto& [name, stamp] : some)
+            questions.emplace_back(layout, control, pipe, PackRequest{name, stamp.inode});
+        for (size_t i = 0; i < some.size(); ++i) {
+            const auto& [name, stamp] = some[i];
+            const Result<bool> packed =
+                await_answer(layout, control, name, stamp.inode, questions[i], began);
+            if (packed && !*packed) left.insert(stamp.identity());
+            if (!packed && !follows_pack(layout, name)) late[name] = packed.error().message;
+        }
+    }
+    return left;
 }
 
 }  // namespace
@@ -513,27 +547,18 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
         }
         return late;
     }
-    const auto is_other = [&](const std::string& name) { return !only.empty() && name != only; };
-    std::vector<std::string> names = TANIST_TRY(list_files(layout, "", {}, only));
-    std::erase_if(names, is_other);
     const Instant began = boot_now();
-    WakePipe pipe;
-    for (size_t first = 0; first < names.size(); first += kQuestionsAtOnce) {
-        std::vector<std::tuple<std::string, uint64_t, PackQuestion>> asked;
-        for (size_t i = first; i < std::min(first + kQuestionsAtOnce, names.size()); ++i) {
-            const Result<FileStamp> stamp = stamp_of(layout.path_of(names[i]));
-            const uint64_t inode = stamp ? stamp->inode : 0;
-            asked.emplace_back(names[i], inode,
-                               PackQuestion(layout, *control, pipe, {names[i], inode}));
-        }
-        for (auto& [name, inode, question] : asked) {
-            const Status packed = await_answer(layout, *control, name, inode, question, began);
-            if (!packed && !follows_pack(layout, name)) late[name] = packed.error().message;
-        }
+    // A renamed file is asked for again. Later files are not, or their programs could prolong this.
+    for (StampedFiles files = TANIST_TRY(list_stamped(layout, only)); !files.empty();) {
+        const std::set<int64_t> left = await_answers(layout, *control, files, began, late);
+        if (left.empty()) break;
+        files = TANIST_TRY(list_stamped(layout, only));
+        std::erase_if(files,
+                      [&](const auto& one) { return !left.contains(one.second.identity()); });
     }
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     std::vector<std::string> packed = TANIST_TRY(pack->names());
-    std::erase_if(packed, is_other);
+    std::erase_if(packed, [&](const std::string& name) { return !only.empty() && name != only; });
     for (const std::string& name : packed) {
         const Status settled = await_removal(layout, *control, *pack, name, began);
         if (!settled) late[name] = settled.error().message;
