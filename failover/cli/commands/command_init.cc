@@ -160,7 +160,7 @@ Exit run_init(const Options& options) {
     if (layout.is_group() && was_replica && !mended) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
     Findings findings;
-    find_files(layout, findings);
+    find_files(layout, "", findings);
     if (has_voters(layout)) find_mark(layout, findings);
     std::vector<std::string> warnings;
     for (const Finding& finding : findings)

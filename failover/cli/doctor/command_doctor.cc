@@ -57,7 +57,7 @@ Exit run_doctor(const Options& options) {
     }
     // Before this process opens the database itself, and while root can see every process.
     Findings processes;
-    if (has_data) find_processes(layout, processes);
+    if (has_data) find_processes(layout, options.only, processes);
     TANIST_TRY(enter_place(options.target));
     Findings findings;
     if (has_data) find_sqlite_version(findings);
@@ -75,7 +75,7 @@ Exit run_doctor(const Options& options) {
         findings.fails("database", "this replica has none yet", "wait for a sync from the primary");
     find_replication(layout, findings);
     if (has_data && layout.is_group()) find_group_files(layout, options.only, findings);
-    if (has_data) find_files(layout, findings);
+    if (has_data) find_files(layout, options.only, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
     const size_t warnings = std::ranges::count(findings, FindingLevel::warn, &Finding::level);
     if (options.json) {

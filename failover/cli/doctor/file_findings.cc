@@ -19,12 +19,10 @@ std::optional<DatabaseHeader> read_header(const std::string& path) {
     return header;
 }
 
-void find_checksums(const Layout& layout, Findings& findings) {
-    const Result<std::vector<std::string>> names =
-        layout.is_group() ? list_files(layout) : std::vector{base_name(layout.db)};
-    if (!names) return;
+void find_checksums(const Layout& layout, const std::vector<std::string>& names,
+                    Findings& findings) {
     NameSet found;
-    for (const std::string& name : *names) {
+    for (const std::string& name : names) {
         const auto header = read_header(layout.is_group() ? layout.path_of(name) : layout.db);
         if (header && may_have_checksums(*header)) found.insert(name);
     }
@@ -37,10 +35,9 @@ void find_checksums(const Layout& layout, Findings& findings) {
 }
 
 // A last close, or a commit with a rollback journal, has that lock only for a moment.
-void find_exclusive_locks(const Layout& group, Findings& findings) {
-    const Result<std::vector<std::string>> names = list_files(group);
-    if (!names) return;
-    NameSet locked(names->begin(), names->end());
+void find_exclusive_locks(const Layout& group, const std::vector<std::string>& names,
+                          Findings& findings) {
+    NameSet locked(names.begin(), names.end());
     const auto is_free = [&](const std::string& name) {
         if (!read_header(group.path_of(name))) return true;
         const Result<File> file = File::open_unchecked(group.path_of(name), File::Mode::read);
@@ -91,10 +88,15 @@ void find_unmatched(const Layout& layout, Findings& findings) {
 
 }  // namespace
 
-void find_files(const Layout& layout, Findings& findings) {
-    find_checksums(layout, findings);
+void find_files(const Layout& layout, const std::string& only, Findings& findings) {
+    std::vector<std::string> names{layout.is_group() ? only : base_name(layout.db)};
+    if (layout.is_group() && only.empty()) {
+        const auto listed = list_files(layout);
+        names = listed ? *listed : std::vector<std::string>();  // the daemon reports that failure
+    }
+    find_checksums(layout, names, findings);
     if (!layout.is_group()) return;
-    find_exclusive_locks(layout, findings);
+    find_exclusive_locks(layout, names, findings);
     find_unmatched(layout, findings);
 }
 

@@ -37,13 +37,15 @@ struct Findings : std::vector<Finding> {
     }
 };
 
+// `only` is one database of a group, or "" for all.
+//
 // sqlite_findings.cc
 void find_sqlite_version(Findings& findings);
 void find_database(const Layout& layout, Findings& findings);
 void find_mark(const Layout& layout, Findings& findings);
 // file_findings.cc: warnings from the headers of files. Requires: this process has no connection
 // to them, because a close would release its locks.
-void find_files(const Layout& layout, Findings& findings);
+void find_files(const Layout& layout, const std::string& only, Findings& findings);
 // link_findings.cc. `answers`: of the members of this primary.
 void find_links(const Layout& layout, const Json& status, std::vector<PolledStatus> answers,
                 Findings& findings);
@@ -52,7 +54,7 @@ void find_own_address(const Layout& layout, const Json& status, Findings& findin
 void find_place(const Layout& layout, Findings& findings);
 // process_findings.cc: which programs have the database open, and whether their writes are
 // replicated.
-void find_processes(const Layout& layout, Findings& findings);
+void find_processes(const Layout& layout, const std::string& only, Findings& findings);
 // replication_findings.cc: node, engine, replicas, log.
 void find_replication(const Layout& layout, Findings& findings);
 

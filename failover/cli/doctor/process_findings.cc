@@ -237,8 +237,9 @@ Replication replication_of(const Layout& layout) {
 }
 
 // The daemon reports a directory that cannot be listed.
-std::vector<std::string> databases_of(const Layout& layout) {
+std::vector<std::string> databases_of(const Layout& layout, const std::string& only) {
     if (!layout.is_group()) return {layout.db};
+    if (!only.empty()) return {layout.path_of(only)};
     const ActingAsOwner owner(layout.db);
     std::vector<std::string> paths;
     if (const Result<std::vector<std::string>> names = list_files(layout)) {
@@ -249,9 +250,9 @@ std::vector<std::string> databases_of(const Layout& layout) {
 
 }  // namespace
 
-void find_processes(const Layout& layout, Findings& findings) {
+void find_processes(const Layout& layout, const std::string& only, Findings& findings) {
     const Replication now = replication_of(layout);
-    const std::vector<std::string> dbs = databases_of(layout);
+    const std::vector<std::string> dbs = databases_of(layout, only);
     const Databases files = by_inode(dbs);
     size_t seen = 0;
     for (const std::string& process : process_directories()) {
