@@ -127,8 +127,7 @@ Status CaptureLoop::attach(SqliteHandle::Options open) {
                            .is_pack = options_.layout.is_group(),
                            .wal_birth = wal_birth};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
-    handle_->checkpoint_at_close(true);
-    checkpoints_->checkpoint_at_close(true);
+    for (SqliteHandle* one : {handle_.get(), checkpoints_.get()}) one->checkpoint_at_close(true);
     if (options_.in_application) lock_while_attached();
     file_lock_.release();
     is_unused_since_attach_ = !options_.in_application && !is_in_use();
