@@ -23,6 +23,10 @@ inline std::string directory_part(const std::string& name) {  // "" or "tenants/
     return name.substr(0, name.rfind('/') + 1);
 }
 
+inline bool lies_in(const std::string& directory, const std::string& name) {  // and not below it
+    return name.starts_with(directory) && name.find('/', directory.size()) == name.npos;
+}
+
 // A durable set of names, one a line. An empty set has no file.
 using NameSet = std::set<std::string>;
 std::string say_names(const NameSet& names);  // the first ten, and how many more

@@ -73,8 +73,12 @@ bool has_whole_lines(ByteView text) {
     return as_text(text).ends_with('\n') && std::ranges::count(text, 0) == 0;
 }
 
+// A group may have thousands of patterns. Their directories have no wildcards, so most differ
+// early.
 bool fits(const std::string& pattern, const std::string& name) {
-    return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
+    const size_t file_at = name.rfind('/') + 1;
+    return pattern.compare(0, file_at, name, 0, file_at) == 0 &&
+           ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
 }
 
 // True only if `wide` matches every name that `narrow` matches. Only a "*" of `wide` may match the
@@ -318,7 +322,7 @@ Status Patterns::mark(const Layout& group, const std::string& directory) const {
     if (real_path(path) + "/" != path) return ok_status();  // a group follows no link
     std::string text;
     for (const std::string& pattern : patterns_) {
-        if (directory_part(pattern) == directory) text += pattern + "\n";
+        if (lies_in(directory, pattern)) text += pattern + "\n";
     }
     if (text.empty()) return remove_path(path + kMark);
     TANIST_TRY(check_trusted_directory(path));

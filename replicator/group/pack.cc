@@ -207,14 +207,25 @@ Result<int64_t> Pack::integer(const char* sql, Statements::Values values) {
 
 // -- reading
 
-Result<Patterns> Pack::patterns() {
+Result<std::string> Pack::pattern_lines() {
     std::string lines;
     TANIST_TRY(sql_.run("SELECT patterns FROM tanist_group_1", {},
                         [&](const SqlRow& row) { lines = row.text(0); }));
-    return Patterns::parse(lines);
+    return lines;
 }
 
 Result<std::vector<std::string>> Pack::names() { return names_changed_by(INT64_MAX); }
+
+Result<std::vector<std::string>> Pack::names_in(const std::string& directory) {
+    std::vector<std::string> names;
+    const std::string end = directory + std::string(limits::kNameBytesMax, '\xff');
+    TANIST_TRY(sql_.run("SELECT name FROM files WHERE name BETWEEN ? AND ?",
+                        {view_of(directory), view_of(end)}, [&](const SqlRow& row) {
+                            if (lies_in(directory, row.text(0))) names.push_back(row.text(0));
+                        }));
+    for (const std::string& name : names) TANIST_TRY(check_name(name));
+    return names;
+}
 
 Result<std::vector<std::string>> Pack::names_changed_by(uint64_t transactions) {
     return select_names(

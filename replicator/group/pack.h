@@ -91,8 +91,10 @@ class Pack {
     // If this is true, close the pack. That rolls its transaction back.
     bool failed() const { return sql_.failed(); }
 
-    Result<Patterns> patterns();
+    Result<std::string> pattern_lines();
+    Result<Patterns> patterns() { return Patterns::parse(TANIST_TRY(pattern_lines())); }
     Result<std::vector<std::string>> names();
+    Result<std::vector<std::string>> names_in(const std::string& directory);  // not below it
     Result<std::vector<std::string>> names_with_awaited_wal();  // those with `changed_ns`
     // At least the files that the last `transactions` have changed.
     Result<std::vector<std::string>> names_changed_by(uint64_t transactions);

@@ -229,11 +229,13 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
                             IN_MOVE_SELF | (commits_ ? IN_MODIFY : 0);
     const int watch = ::inotify_add_watch(fd_, path.c_str(), events);
     // A watch follows its directory to another name. Its events would pass for those of this path.
-    std::erase_if(watched_, [&](const auto& one) {
-        const bool has_left = one.second == directory && one.first != watch;
-        if (has_left) ::inotify_rm_watch(fd_, one.first);
-        return has_left;
-    });
+    if (const auto known = watched_.find(watch);
+        known == watched_.end() || known->second != directory) {
+        std::erase_if(watched_, [&](const auto& one) {
+            if (one.second == directory) ::inotify_rm_watch(fd_, one.first);
+            return one.second == directory;
+        });
+    }
     if (watch >= 0) watched_[watch] = directory;
     const std::vector<std::string> found = TANIST_TRY(list_without_directories(path));
     for (const std::string& file : found) {

@@ -1,5 +1,5 @@
-// The packer's rounds. packer_names.cc finds the files, and packer_file.cc has the steps for one.
-// packer_gate.cc stops the writers for a switchover or a fence.
+// The packer's rounds. packer_scan.cc and packer_names.cc find the files, and packer_file.cc has
+// the steps for one. packer_gate.cc stops the writers for a switchover or a fence.
 #include "replicator/group/packer/packer.h"
 
 #include <algorithm>
@@ -171,7 +171,7 @@ Status Packer::restore_own_files() {
 Nanos Packer::until_due() const {
     const Instant now = boot_now();
     Instant due = scan_due_;
-    if (!backlog_.empty() || !tickets_.empty()) due = now;
+    if (!backlog_.empty() || !unlisted_.empty() || !tickets_.empty()) due = now;
     const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
     if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
     if (folded_) due = std::min(due, round_at_ + kBetweenFolds);
@@ -269,6 +269,7 @@ void Packer::round() {
         pack_.reset();
         for (auto& [name, work] : work_) start_over(name);
         backlog_.clear();
+        unlisted_.clear();
         untidy_.clear();
         folded_.reset();
         tickets_.clear();
@@ -314,7 +315,7 @@ Status Packer::open_pack() {
 
 Status Packer::pack_what_is_due() {
     TANIST_TRY(open_pack());
-    if (boot_now() >= scan_due_) TANIST_TRY(scan());
+    TANIST_TRY(boot_now() >= scan_due_ ? scan() : continue_scan());
     TANIST_TRY(find_renames());
     TANIST_TRY(take_backlog());
     std::map<Queue, DueFiles> due = find_due();

@@ -150,11 +150,14 @@ class Packer {
     bool has_streaming_replica() const;
     void answer();
     void show();
-    // packer_names.cc
+    // packer_scan.cc
     Status scan();
-    Status accept_directory(const std::string& directory, const std::vector<std::string>& packed);
+    Status continue_scan();
+    Status list_directories(Instant until, std::vector<std::string>& names);
+    Status accept_directory(const std::string& directory);
     Status check_directory(const std::string& directory) const;
     Status refuse_unpacked_commits();
+    // packer_names.cc
     Status take_backlog();
     void show_unpacked();
     void compare_stamps();
@@ -237,7 +240,9 @@ class Packer {
     Instant examined_until_;  // each change from before then has had a step, or its file has a job
     NameSet unfinished_;      // new files that were partly packed when this round began
     std::vector<uint32_t> tickets_;  // to answer after this round
-    Instant scan_due_;
+    Instant scan_due_;               // zero: changes may have been missed
+    Instant listing_due_;            // of all directories
+    NameSet unlisted_;               // the directories that are due
     Instant stamps_due_;
     Instant unpacked_shown_at_;
     Instant not_before_;                     // the pack has failed

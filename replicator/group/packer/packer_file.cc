@@ -186,7 +186,8 @@ Status Packer::refresh(const std::string& name, Work& work) {
         // The database may have left the pack under another name, together with its directory.
         if (!TANIST_TRY(pack_->find(name)) && !path_exists(layout_.path_of(name)))
             return Error{Errc::not_found, name};
-        if (work.failing_since.ns == 0) scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
+        if (work.failing_since.ns == 0 && !ledger_.problems().contains("./" + directory_part(name)))
+            listing_due_ = scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
         return here;
     }
     Status belongs = check_name(name);

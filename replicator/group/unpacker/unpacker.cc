@@ -376,8 +376,10 @@ void Unpacker::take_from_backlog(const std::string& name) {
 }
 
 Status Unpacker::find_changes() {
-    Patterns patterns = TANIST_TRY(pack_->patterns());
-    if (!watch_ || watch_->patterns() != patterns) {
+    std::string lines = TANIST_TRY(pack_->pattern_lines());
+    if (!watch_ || lines != pattern_lines_) {
+        Patterns patterns = TANIST_TRY(Patterns::parse(lines));
+        pattern_lines_ = std::move(lines);
         TANIST_TRY(remove_path(layout_.dropped()));
         TANIST_TRY(patterns.write(layout_));  // the extension must know a file before it exists
         watch_.emplace(layout_.root(), std::move(patterns), false);

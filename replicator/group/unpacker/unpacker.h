@@ -133,6 +133,7 @@ class Unpacker {
     Ledger ledger_;
     std::shared_ptr<Pack> pack_;  // null after an error
     std::optional<DirectoryWatch> watch_;
+    std::string pattern_lines_;  // of `watch_`; thousands of them would be slow to parse each round
     std::map<std::string, Behind> behind_;
     std::unordered_map<std::string, Open> open_;
     std::set<std::string> backlog_;     // to check when there is time

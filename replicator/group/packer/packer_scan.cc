@@ -1,0 +1,164 @@
+// How the packer lists the group's directories, and whether it believes them.
+#include <algorithm>
+
+#include "replicator/group/mounts.h"
+#include "replicator/group/packer/packer.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kScanEvery = 60s;
+constexpr Nanos kScanInTrouble = 1s;
+constexpr Nanos kListingLongest = 2ms;  // in one round
+
+}  // namespace
+
+// A group may have a directory for each tenant. So a routine scan lists them over several rounds,
+// and a directory in trouble makes no other one due.
+Status Packer::scan() {
+    std::vector<std::string> names = TANIST_TRY(pack_->names());
+    drop_former_losses(names);
+    const Instant now = boot_now();
+    const bool is_routine = scan_due_.ns != 0;
+    if (!is_routine || now >= listing_due_) {
+        unlisted_ = watch_.patterns().directories();
+        listing_due_ = now + kScanEvery;
+    }
+    scan_due_ = listing_due_;
+    for (const auto& [name, sentence] : ledger_.problems()) {
+        if (name.starts_with("./")) unlisted_.insert(name.substr(2));
+    }
+    TANIST_TRY(list_directories(is_routine ? now + kListingLongest : Instant{INT64_MAX}, names));
+    if (!unused_pattern_.empty()) {
+        ledger_.set_problem(".patterns",
+                            invalid("the group lacks the configured pattern " + unused_pattern_ +
+                                    "; restart this tanistd (with "
+                                    "automatic failover: between tanist pause and tanist resume)"));
+    }
+    // Files that still wait keep their turn, or frequent scans would never reach the last ones.
+    NameSet more(names.begin(), names.end());
+    if (!is_routine) arrivals_ = more;
+    control_->group.name_changes.fetch_add(1);
+    if (is_routine && !folded_) folded_ = 0;
+    for (const auto& [name, known] : ledger_.files()) more.insert(name);
+    for (const auto& [name, sentence] : ledger_.problems()) {
+        if (!name.starts_with('.')) more.insert(name);  // its file may be gone
+    }
+    for (const std::string& name : behind_) touch(name);
+    for (const std::string& name : backlog_) more.erase(name);
+    if (backlog_.empty()) backlog_since_ = boot_now();
+    backlog_.insert(backlog_.end(), more.begin(), more.end());
+    return ok_status();
+}
+
+Status Packer::continue_scan() {
+    std::vector<std::string> names;
+    TANIST_TRY(list_directories(boot_now() + kListingLongest, names));
+    if (backlog_.empty()) backlog_since_ = boot_now();
+    backlog_.insert(backlog_.end(), names.begin(), names.end());
+    return ok_status();
+}
+
+// Takes at least one directory from `unlisted_`, and adds its files to `names`.
+Status Packer::list_directories(Instant until, std::vector<std::string>& names) {
+    while (!unlisted_.empty()) {
+        const std::string directory = std::move(unlisted_.extract(unlisted_.begin()).value());
+        Status listed = watch_.list(directory, "", names);
+        const Status marked = watch_.patterns().mark(layout_, directory);
+        Status accepted = accept_directory(directory);
+        if (pack_->failed()) return accepted;
+        if (accepted) accepted = record_mounts(layout_, directory);
+        if (listed) listed = accepted;
+        if (listed) listed = marked;
+        ledger_.set_problem("./" + directory, listed);
+        if (!listed) scan_due_ = std::min(scan_due_, boot_now() + kScanInTrouble);
+        if (boot_now() >= until) break;
+    }
+    return ok_status();
+}
+
+// An absent file counts as deleted only in the directory that had it. The group's own directory
+// has the pack.
+Status Packer::check_directory(const std::string& directory) const {
+    if (directory.empty()) return ok_status();
+    TANIST_TRY(refuse_inner_group(layout_.root(), directory));
+    const std::string path = layout_.path_of(directory);
+    const std::string birth = birth_of(path);
+    const std::string volume = TANIST_TRY(volume_of(path));
+    // An earlier version has recorded no volume.
+    if (directories_.contains(directory + birth) ||
+        directories_.contains(directory + birth + volume))
+        return ok_status();
+    return invalid(path +
+                   " is not the directory that had the databases and may not be mounted, so the "
+                   "replicas keep theirs; if it is right: " +
+                   command_to_accept(path));
+}
+
+// An absent or damaged file does not count, because that file may be the reason for the switchover.
+// A file that the group has never had does not count either.
+Status Packer::refuse_unpacked_commits() {
+    const auto refusal = [this](const std::string& name, const Error& why) {
+        return refused(layout_.path_of(name) +
+                       " may have commits that no replica has: " + why.message);
+    };
+    for (const std::string& directory : watch_.patterns().directories()) {
+        const Status packed = check_directory(directory);
+        std::vector<std::string> names;
+        if (!packed) static_cast<void>(watch_.list(directory, "", names));
+        if (!names.empty()) return refusal(names.front(), packed.error());
+    }
+    for (const auto& [name, work] : work_) {
+        if (work.failing_since.ns == 0 || ledger_.get(name).tag == 0 || behind_.contains(name))
+            continue;
+        const std::string path = layout_.path_of(name);
+        if (work.failure.code == Errc::io || work.refusal.pages != 0 ||
+            !ledger_.refuse_if_served(name) || !link_target(path).empty())
+            return refusal(name, work.failure);
+    }
+    return ok_status();
+}
+
+Status Packer::accept_directory(const std::string& directory) {
+    if (directory.empty()) return ok_status();
+    TANIST_TRY(refuse_inner_group(layout_.root(), directory));
+    TANIST_TRY(check_mounts(layout_, directory));
+    const std::string path = layout_.path_of(directory);
+    const std::string birth = birth_of(path);
+    const std::string entry = directory + birth + TANIST_TRY(volume_of(path));
+    // A mark that stayed would accept a later copy of this directory.
+    if (directories_.contains(entry))
+        return path_exists(path + kAcceptFile) ? remove_path(path + kAcceptFile) : ok_status();
+    const Status known = check_directory(directory);
+    if (birth.empty()) return known;
+    const auto is_here = [&](const std::string& one) { return lies_in(directory, one); };
+    const bool is_replaced = std::ranges::any_of(directories_, is_here);
+    // The files of a snapshot, or of a cloned disk, have the identities of their originals.
+    const auto clone = directories_.lower_bound(directory + birth + "@");
+    const bool is_snapshot =
+        clone != directories_.end() && clone->starts_with(directory + birth + "@");
+    const auto is_missing = [&](const std::string& name) {
+        if (behind_.contains(name) || !watch_.patterns().match(name)) return false;
+        const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
+        if (!stamp || is_snapshot) return true;
+        // A mount point may hold the databases as they were before they moved to their disk.
+        const KnownFile file = ledger_.get(name);
+        return (is_replaced || file.tag != 0) && stamp->identity() != file.place.stamp.identity();
+    };
+    const std::vector<std::string> packed = TANIST_TRY(pack_->names_in(directory));
+    if (!known && !stat_path(path + kAcceptFile) && std::ranges::any_of(packed, is_missing))
+        return known;
+    NameSet next = directories_;
+    std::erase_if(next, is_here);
+    next.insert(entry);
+    TANIST_TRY(write_names(layout_.directories(), next));
+    directories_ = std::move(next);
+    for (const std::string& name : packed) {
+        if (is_snapshot) touch(name).overwritten = true;
+    }
+    return remove_path(path + kAcceptFile);
+}
+
+}  // namespace tanist
