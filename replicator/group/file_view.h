@@ -129,7 +129,6 @@ class FileView {
     // on. Other calls wait for it. Requires: keep().
     void begin_write_back();
     bool writes_back() const { return is_running(write_back_); }  // or closes: see begin_close()
-    Instant write_back_began() const { return write_back_began_; }
     // Stops writers until release() or close(), and looks. If no connection uses a WAL, this stops
     // readers, too.
     Status hold();
@@ -147,7 +146,8 @@ class FileView {
     bool is_slow_to_close() const;
     // Runs close() on another thread, or else here. That counts as a write-back.
     void begin_close();
-    // True: refresh() would first close a file that has left its path, or wait for begin_close().
+    // True: refresh() would first close files that have left their paths, or wait for
+    // begin_close().
     bool needs_close() const;
 
   private:
@@ -198,7 +198,6 @@ class FileView {
     std::unique_ptr<SqliteHandle> connection_;
     std::future<Result<std::unique_ptr<SqliteHandle>>> recovery_;
     std::future<void> write_back_;
-    Instant write_back_began_;
     Result<FileStat> closed_file_ = FileStat{};  // by begin_close()
     bool pinned_ = false;
     enum class Held { nothing, wal, file } held_ = Held::nothing;

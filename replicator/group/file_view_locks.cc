@@ -4,7 +4,6 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
 #include "replicator/group/file_view.h"
-#include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/lock_holder.h"
@@ -97,7 +96,6 @@ void FileView::begin_write_back() {
     unpin();
     if (!connection_ || !file_.is_in_place()) return;
     write_back_ = {};
-    write_back_began_ = boot_now();
     write_back_ =
         run_in_background([this] { static_cast<void>(write_back_safely(api_, *connection_)); });
 }
@@ -204,6 +202,7 @@ bool FileView::is_slow_to_close() const {
 }
 
 void FileView::begin_close() {
+    if (reader_.is_reading()) return;
     if (recovery_.valid()) static_cast<void>(keep());
     write_back_ = {};
     unpin();
@@ -214,7 +213,6 @@ void FileView::begin_close() {
     std::swap(rest->file_, file_);
     std::swap(rest->wal_, wal_);
     std::swap(rest->index_, index_);
-    write_back_began_ = boot_now();
     write_back_ = run_in_background([rest] { rest->close(); });
 }
 
@@ -231,10 +229,11 @@ void FileView::close() {
     unpin();
     release();
     const auto is_shared = [&] { return is_locked_by_other_process(index_, kConnectedLock); };
-    // A program of a new file at this path may have put its own commits into that WAL.
-    const auto is_ours = [&] { return wal_.is_in_place() && !is_shared(); };
-    if (connection_ && !file_.is_in_place() && !has_other_users() && is_ours() &&
-        connection_->checkpoint_passive() && is_ours())
+    // A program of a new file at this path may share that WAL. If it has deleted the WAL instead,
+    // only this connection still has those commits.
+    if (connection_ && !file_.is_in_place() && !has_other_users() &&
+        !(wal_.is_in_place() && is_shared()) && connection_->checkpoint_passive() &&
+        wal_.is_in_place() && !is_shared())
         static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
     if (connection_ && is_shared()) connection_->checkpoint_at_close(false);  // after a lost lock
     // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.

@@ -15,10 +15,10 @@ def start_group(lab, megabytes=8, journal='wal', **hooks):
     os.symlink('a/big.db*', 'hang')
 
 
-def killed(script=LONG_COMMIT):
+def killed(script=LONG_COMMIT, path='a/big.db'):
     subprocess.run([sys.executable, '-c', f"""if 1:
         import os, sqlite3
-        (db := sqlite3.connect('a/big.db')).executescript('PRAGMA synchronous=OFF; PRAGMA wal_autocheckpoint=0; {script}')
+        (db := sqlite3.connect('{path}')).executescript('PRAGMA synchronous=OFF; PRAGMA wal_autocheckpoint=0; {script}')
         os._exit(0)"""], check=True)
 
 
@@ -127,3 +127,20 @@ def a_backup_over_a_killed_import_raises_no_alarm_during_the_write_back(lab):
     write_back_hangs(lab), create('backup', 2), os.rename('backup', 'a/big.db')
     eventually(lambda: 'big.db' in str(lab.databases('a')['problems'])), os.remove('hang'), shows('b/big.db', 2)
     assert 'damaged' not in lab.must('status', 'a')['notice']
+
+
+@case
+def a_killed_import_that_is_rotated_keeps_the_commits_of_its_deleted_wal(lab):
+    write_back_hangs(lab), insert(db := lab.waiting('a/big.db'), 2), db.close()
+    os.rename('a/big.db', 'a/old.db'), create('a/big.db', 3, journal='delete'), os.remove('hang')
+    shows('b/big.db', 3), shows('a/old.db', 1, 2), shows('b/old.db', 1, 2)
+
+
+@case
+def a_file_that_waits_for_the_threads_of_two_killed_imports_has_a_problem(lab):
+    create('a/big2.db', megabytes=8), start_group(lab, SYNCS_HANG='hang', OWN_READS_HANG='slow')
+    os.remove('hang'), os.symlink('a/big*', 'hang'), killed(), hangs(), killed(path='a/big2.db'), shows('b/big2.db', 1)
+    os.symlink('a/y.db', 'slow'), create('new', megabytes=8), os.rename('new', 'a/y.db'), hangs('slow')
+    eventually(lambda: 'y.db' in str(lab.databases('a')['problems']))  # by now both write-backs hang
+    create('new', 2), os.rename('new', 'a/y.db'), os.remove('slow')
+    eventually(lambda: 'y.db waits for a checkpoint' in str(lab.databases('a'))), os.remove('hang'), shows('b/y.db', 2)

@@ -6,7 +6,8 @@
 //
 // The packer has one thread, and a Worker for comparisons and for pages that are not cached. Each
 // overdue read keeps a thread. At most four more serve checkpoints, closes, recoveries, saves and
-// catch-ups. Any other thread may call the public functions.
+// catch-ups. A short-lived thread frees each large WAL that was deleted. Any other thread may call
+// the public functions.
 #pragma once
 
 #include <deque>
@@ -109,6 +110,7 @@ class Packer {
         std::future<Result<int64_t>> saving;
         RoomRefusal refusal;
         Instant committed_at;
+        Instant waits_since;    // for a write-back, or for a thread to close the file
         Instant failing_since;  // zero: the last try succeeded
         Instant damaged_until;  // `failure` is believed until then
         Error failure;

@@ -303,7 +303,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
     if (job->is_long() && view.check())
         work.suspects = {job->file().tag, view.place(), job->suspects()};
-    if (job->is_long() && view.writes_back() && !draining_) return wait_for_write_back(name, work);
+    if (job->is_long() && view.writes_back()) return wait_for_write_back(name, work);
     const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
         try_close(view);
@@ -325,6 +325,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     job->reuse(work.unfinished);
     drop_job(work);
     work.job = std::move(*job);
+    work.waits_since = {};
     work.changed = false;
     work.covered.merge(work.asked);
     return ok_status();
@@ -464,9 +465,10 @@ Status Packer::forget(const std::string& name, Work& work) {
     return ok_status();
 }
 
-// A slow close would hold up all files, so it gets a thread. False: it has not ended. Call again.
+// A slow close would hold up all files, so it gets a thread. False: that close runs, or waits for a
+// free thread. The file's next step finds out.
 bool Packer::try_close(FileView& view) {
-    if (draining_ || !view.is_slow_to_close()) {
+    if (draining_ || stopping_.load() || !view.is_slow_to_close()) {
         view.close();
         return true;
     }
@@ -476,16 +478,17 @@ bool Packer::try_close(FileView& view) {
     return false;
 }
 
-// That wait is no failure of the file, so a stop waits for its commits.
+// This wait is no failure of the file, so flush() does not excuse it.
 Status Packer::wait_for_write_back(const std::string& name, Work& work) {
     work.view.unpin();
     work.changed = true;
-    work.due = boot_now() + kSavePoll;
-    if (work.view.writes_back() && boot_now() - work.view.write_back_began() >= kHangIsProblemAfter)
-        ledger_.set_problem(
-            name, Error{Errc::busy,
-                        work.view.path() +
-                            " waits for a checkpoint; unless it is very large, look at its disk"});
+    if (work.waits_since.ns == 0) work.waits_since = boot_now();
+    work.due = next_poll(work.waits_since);
+    const Error waits{
+        Errc::busy,
+        work.view.path() +
+            " waits for a checkpoint; unless a database is very large, look at the disk"};
+    if (boot_now() - work.waits_since >= kHangIsProblemAfter) ledger_.set_problem(name, waits);
     return ok_status();
 }
 
@@ -511,6 +514,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     if (!work.view.is_kept() || error.code != Errc::busy) try_close(work.view);
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
+    work.waits_since = {};
     // A file that never was a database has no commits at risk.
     if (error.code == Errc::invalid && ledger_.get(name).tag == 0)
         work.reported_since = work.pending_since = {};

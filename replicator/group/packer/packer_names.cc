@@ -402,6 +402,14 @@ Status Packer::find_renames() {
     if (strangers.empty()) return ok_status();
     std::set<int64_t> identities;
     for (const auto& [name, stamp] : strangers) identities.insert(stamp.identity());
+    // A look at the new name would drop the locks of a connection by the old one.
+    for (auto& [name, work] : work_) {
+        if (!work.view.is_kept() || strangers.contains(name) ||
+            !identities.contains(work.view.place().stamp.identity()))
+            continue;
+        start_over(name);
+        work.view.close();
+    }
     auto owners = TANIST_TRY(pack_->names_of(identities));
     for (const int64_t identity : identities) {
         for (const std::string& name : ledger_.names_of(identity)) owners.emplace(identity, name);
@@ -437,7 +445,7 @@ Status Packer::find_renames() {
         const auto& [to, file, known] = rename;
         for (const std::string& name : {from, to}) {
             start_over(name);
-            work_.at(name).view.close();  // a look at the new name would drop a connection's locks
+            work_.at(name).view.close();
         }
         TANIST_TRY(pack_->rename(file, from, to));
         ledger_.set(to, known);
