@@ -222,14 +222,20 @@ Result<bool> await_answer(const Layout& layout, const Control& control, const st
 
 using StampedFiles = std::vector<std::pair<std::string, FileStamp>>;  // zeros: stat has failed
 
+// A name that is gone before its stat may have been renamed, so the listing is repeated.
 Result<StampedFiles> list_stamped(const Layout& layout, const std::string& only) {
-    StampedFiles files;
-    for (const std::string& name : TANIST_TRY(list_files(layout, "", {}, only))) {
-        if (!only.empty() && name != only) continue;
-        const Result<FileStamp> stamp = stamp_of(layout.path_of(name));
-        files.emplace_back(name, stamp ? *stamp : FileStamp{});
+    constexpr int kListingsMax = 4;
+    for (int listings = 1;; ++listings) {
+        StampedFiles files;
+        bool is_whole = true;
+        for (const std::string& name : TANIST_TRY(list_files(layout, "", {}, only))) {
+            if (!only.empty() && name != only) continue;
+            const Result<FileStamp> stamp = stamp_of(layout.path_of(name));
+            is_whole &= stamp || stamp.error().code != Errc::not_found;
+            files.emplace_back(name, stamp ? *stamp : FileStamp{});
+        }
+        if (is_whole || listings == kListingsMax) return files;
     }
-    return files;
 }
 
 // Adds to `late`. Returns the identities of the files that have left their names without an answer.
