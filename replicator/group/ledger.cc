@@ -247,6 +247,14 @@ void Ledger::set_problem(const std::string& name, const Status& outcome) {
     note(NoteLevel::warning, "a database of the group is not up to date", {{"reason", sentence}});
 }
 
+NameSet Ledger::directories_in_trouble() const {
+    NameSet directories;
+    for (auto one = problems_.lower_bound("./");
+         one != problems_.end() && one->first.starts_with("./"); ++one)
+        directories.insert(one->first.substr(2));
+    return directories;
+}
+
 // Not synced: a torn file fails its hash, and counts as none.
 Status Ledger::save_files() const {
     Bytes bytes;
@@ -280,16 +288,18 @@ Status Ledger::save_problems() const {
 void Ledger::publish(ControlGroup& shown) {
     shown.databases.store(files_.size());
     shown.problems.store(problems_.size());
+    const Instant now = boot_now();
+    const Nanos age = now - files_saved_;
+    if (age >= kSaveFilesEvery || (saves_soon_ && age >= kPauseAfterSave * save_took_)) save();
+    if (now - problems_saved_ < kSaveProblemsEvery) return;
+    if (!problems_changed_ && !all_fail_checks_.allows(now)) return;
     // A file that has always failed has a problem, and is not among the known files.
     const bool all_fail =
         std::ranges::any_of(problems_,
                             [](const auto& one) { return !one.first.starts_with('.'); }) &&
         std::ranges::all_of(files_, [&](const auto& one) { return problems_.contains(one.first); });
     problems_changed_ |= std::exchange(all_fail_, all_fail) != all_fail;
-    const Instant now = boot_now();
-    const Nanos age = now - files_saved_;
-    if (age >= kSaveFilesEvery || (saves_soon_ && age >= kPauseAfterSave * save_took_)) save();
-    if (!problems_changed_ || now - problems_saved_ < kSaveProblemsEvery) return;
+    if (!problems_changed_) return;
     problems_saved_ = now;
     problems_changed_ = !save_problems();
     shown.problems_unsaved.store(problems_changed_);

@@ -13,6 +13,7 @@
 #include <set>
 #include <unordered_map>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/group/file_view.h"
 #include "replicator/shm/control_block.h"
 
@@ -83,6 +84,7 @@ class Ledger {
     // `name` begins with a dot if the problem is not that of one database.
     void set_problem(const std::string& name, const Status& outcome);
     const std::map<std::string, std::string>& problems() const { return problems_; }
+    NameSet directories_in_trouble() const;  // each has a problem under "./" and its name
 
     // Shows the counts, and saves what is due. After a failure a later call tries again.
     void publish(ControlGroup& shown);
@@ -104,6 +106,7 @@ class Ledger {
     std::set<uint64_t> logged_;  // a hash of each problem that was logged...
     Instant logged_since_;       // ...since then
     bool all_fail_ = false;      // each database has a problem, so the node has one
+    RateLimit all_fail_checks_{std::chrono::milliseconds(100)};
     bool problems_changed_ = true;
     Instant files_saved_;
     Instant problems_saved_;

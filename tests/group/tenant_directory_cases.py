@@ -28,3 +28,28 @@ def a_scan_over_several_rounds_reaches_each_directory(lab):
     [shutil.copy('model', f'away/{number}/new.db') for number in range(300)], os.rename('away', 'a/t')
     eventually(lambda: len(glob.glob('b/t/*/new.db')) == 300), eventually(lambda: not lab.databases('a')['problems'])
     run('a/t/299/x.db', 'INSERT INTO t VALUES(2)'), shows('b/t/299/x.db', 1, 2)
+
+
+@case
+def directories_in_trouble_keep_no_later_one_from_its_turn(lab):
+    tenants(lab, 60), lab.cluster(), lab.stop('a'), os.rename('a/t', 'away'), os.mkdir('a/t')
+    with lab.failing_disk(STATS_ARE_SLOW='slow'):
+        lab.start('a')
+    eventually(lambda: 'cannot list' in lab.problems('a')), os.symlink('a/t/[1-2]?/.', 'slow'), eventually(lambda: os.path.exists('slow.seen'))
+    shutil.copy('model', 'away/9/new.db'), os.rename('away/9', 'a/t/9'), shows('b/t/9/new.db', 1)
+
+
+@case
+def a_database_in_a_replaced_empty_directory_is_found_before_the_next_scan(lab):
+    os.makedirs('a/data/eu'), lab.must('init', 'a', '--pattern', 'data/eu/*.db'), lab.cluster()
+    os.rename('a/data', 'a/old'), os.makedirs('a/data/eu'), create('a/data/eu/x.db', 1)
+    eventually(lambda: values('b/data/eu/x.db') == [1], seconds=40)  # a scan comes after 60 s
+
+
+@case
+def resting_files_count_as_pending_and_wake_when_they_are_mended(lab):
+    create('a/x.db'), create('model', 1), lab.cluster()
+    [pathlib.Path(f'a/{number}.db').write_bytes(b'x' * 4096) for number in range(300)]
+    eventually(lambda: lab.databases('a')['with_problem'] == lab.databases('a')['pending'] == 300)
+    [os.remove(f'a/{number}.db') for number in range(150)], [shutil.copy('model', f'a/{number}.db') for number in range(150, 300)]
+    eventually(lambda: lab.databases('a')['with_problem'] == lab.databases('a')['pending'] == 0), become_equal('a', 'b')

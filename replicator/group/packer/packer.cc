@@ -20,6 +20,7 @@ constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kExtendsUntil = 40ms;    // after a round's start
+constexpr Nanos kRestForEach = 1ms;
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kBetweenRoomChecks = 200ms;
 constexpr Nanos kOverdueAfter = 200ms;
@@ -170,22 +171,24 @@ Status Packer::restore_own_files() {
 
 Nanos Packer::until_due() const {
     const Instant now = boot_now();
-    Instant due = scan_due_;
+    Instant due = std::min(scan_due_, relisting_due_);
+    if (!resting_.empty()) due = std::min(due, resting_.begin()->first);
     if (!backlog_.empty() || !unlisted_.empty() || !tickets_.empty()) due = now;
     const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
     if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
     if (folded_) due = std::min(due, round_at_ + kBetweenFolds);
     if (!untidy_.empty()) due = std::min(due, std::max(long_step_due, tidy_due_));
     const bool bulk_waits = !long_steps_.batch_has_room(now);
-    for (const auto& [name, work] : work_) {
-        const bool is_paced = work.job || (bulk_waits && work.queue() == Queue::bulk);
-        due = std::min(due, is_paced ? std::max(long_step_due, work.due) : work.due);
+    for (const auto& [name, work] : active_) {
+        const bool is_paced = work->job || (bulk_waits && work->queue() == Queue::bulk);
+        due = std::min(due, is_paced ? std::max(long_step_due, work->due) : work->due);
     }
     return std::max(due, not_before_) - now;
 }
 
 Packer::Work& Packer::touch(const std::string& name, bool is_request) {
-    Work& work = work_.try_emplace(name, api_, layout_.path_of(name)).first->second;
+    auto& [key, work] = *work_.try_emplace(name, api_, layout_.path_of(name)).first;
+    activate(key, work);
     const Instant now = work.touched_at = boot_now();
     if (!is_request || work.changed_at.ns == 0) work.changed_at = now;
     work.due = work.due.ns == 0 ? now : std::min(work.due, now);
@@ -195,11 +198,38 @@ Packer::Work& Packer::touch(const std::string& name, bool is_request) {
     return work;
 }
 
+// Requires: the file has neither a job nor an open view. Events and requests end a rest, so the
+// pause may grow with the number of resting files.
+void Packer::rest(const std::string& name) {
+    auto& [key, work] = *work_.find(name);
+    work.due = std::max(work.due, boot_now() + kRestForEach * std::ssize(resting_));
+    active_.erase(&key);
+    resting_.emplace(work.due, &key);
+    if (work.pending_since.ns != 0 && !behind_.contains(name))
+        resting_changes_.emplace(work.pending_since, &key);
+}
+
+void Packer::activate(const std::string& key, Work& work) {
+    if (!active_.emplace(&key, &work).second) return;
+    resting_.erase({work.due, &key});
+    resting_changes_.erase({work.pending_since, &key});
+}
+
+// Requires: the file is active.
+void Packer::erase_work(const std::string& name) {
+    const auto work = work_.find(name);
+    active_.erase(&work->first);
+    work_.erase(work);
+}
+
 // A later scan finds the changes again, but cannot tell a cp from a commit.
 void Packer::clear_work() {
     for (const auto& [name, work] : work_) {
         if (work.overwritten) overwritten_.insert(name);
     }
+    active_.clear();
+    resting_.clear();
+    resting_changes_.clear();
     work_.clear();
 }
 
@@ -270,6 +300,7 @@ void Packer::round() {
         for (auto& [name, work] : work_) start_over(name);
         backlog_.clear();
         unlisted_.clear();
+        relisting_due_ = {INT64_MAX};
         untidy_.clear();
         folded_.reset();
         tickets_.clear();
@@ -289,15 +320,17 @@ void Packer::round() {
 void Packer::show() {
     ControlGroup& shown = control_->group;
     const bool fails = gate_ != Gate::closed && !pack_;
-    size_t pending = backlog_.size() + fails;
+    size_t pending = backlog_.size() + resting_.size() + fails;
     Instant oldest{fails ? shown.pending_since_ns.load() : 0};
     if (fails && oldest.ns == 0) oldest = boot_now();
-    for (const auto& [name, work] : work_) {
-        if (!work.changed && !work.job) continue;
+    const auto count = [&](Instant since) {
+        if (since.ns != 0 && (oldest.ns == 0 || since < oldest)) oldest = since;
+    };
+    if (!resting_changes_.empty()) count(resting_changes_.begin()->first);
+    for (const auto& [name, work] : active_) {
+        if (!work->changed && !work->job) continue;
         ++pending;
-        if (behind_.contains(name)) continue;  // the pack has all its commits
-        if (work.pending_since.ns != 0 && (oldest.ns == 0 || work.pending_since < oldest))
-            oldest = work.pending_since;
+        if (!behind_.contains(*name)) count(work->pending_since);  // else the pack has its commits
     }
     shown.pending.store(pending);
     shown.pending_since_ns.store(oldest.ns);
@@ -347,7 +380,13 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
     std::map<Queue, DueFiles> due;
     jobs_ = in_background_ = overdue_reads_ = round_files_ = 0;
     unfinished_.clear();
-    for (const auto& [name, work] : work_) {
+    while (!resting_.empty() && resting_.begin()->first <= now) {
+        const std::string& key = *resting_.begin()->second;
+        activate(key, work_.at(key));
+    }
+    for (const auto& [key, active] : active_) {
+        const std::string& name = *key;
+        const Work& work = *active;
         jobs_ += work.job.has_value();
         in_background_ +=
             work.view.writes_back() || work.view.recovers() || is_running(work.saving);
@@ -401,9 +440,9 @@ Status Packer::take_long_step(const DueFiles& files) {
 // A job relies on its staged pages, and on the bases of its patches.
 std::set<int64_t> Packer::files_with_job() const {
     std::set<int64_t> ids;
-    for (const auto& [name, work] : work_) {
-        if (work.job) ids.insert(work.job->file().id);
-        if (work.unfinished.id != 0) ids.insert(work.unfinished.id);
+    for (const auto& [name, work] : active_) {
+        if (work->job) ids.insert(work->job->file().id);
+        if (work->unfinished.id != 0) ids.insert(work->unfinished.id);
     }
     return ids;
 }
@@ -444,12 +483,12 @@ void Packer::pace_long_steps() {
                           Nanos(control_->group.round_trip_ns.load()), now);
     if (long_steps_.has_room(now)) return;
     const auto is_urgent = [](const auto& one) {
-        const Work& work = one.second;
+        const Work& work = *one.second;
         return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
     const bool is_degraded = control_->confirmations == 1;  // the voters ask for none
     const bool waits = is_degraded ? !rules_in_force(control_, now).empty() : commits_wait();
-    if (!waits || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
+    if (!waits || std::ranges::any_of(active_, is_urgent)) long_steps_.hurry(now);
 }
 
 bool Packer::has_streaming_replica() const {

@@ -97,6 +97,7 @@ class Packer {
         Instant due;
         bool changed = false;         // since the last look
         bool has_commits = false;     // only chooses the queue, and the limit of jobs
+        bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
         File former_wal_lock;         // see refuse_former_wal()
@@ -135,6 +136,9 @@ class Packer {
     Nanos until_due() const;
     Work& touch(const std::string& name, bool is_request = false);
     void start_over(const std::string& name);
+    void rest(const std::string& name);
+    void activate(const std::string& key, Work& work);
+    void erase_work(const std::string& name);
     void clear_work();
     bool listen();
     void round();
@@ -156,6 +160,8 @@ class Packer {
     Status scan();
     Status continue_scan();
     Status list_directories(Instant until, std::vector<std::string>& names);
+    Status doubt_files_in(const std::string& directory, std::vector<std::string>& names);
+    void doubt_directory(const std::string& directory);
     Status accept_directory(const std::string& directory);
     Status check_directory(const std::string& directory) const;
     Status refuse_unpacked_commits();
@@ -224,6 +230,11 @@ class Packer {
     std::unique_ptr<Pack> pack_;          // null after an error
     std::list<FileView> compared_views_;  // closed after the connections of `work_`
     std::map<std::string, Work> work_;
+    // Each Work is active, or rests until it is due or touched. Rounds walk only the active ones,
+    // so thousands of failing files slow no other. The names are keys of `work_`.
+    std::map<const std::string*, Work*> active_;
+    std::set<std::pair<Instant, const std::string*>> resting_;          // by Work::due
+    std::set<std::pair<Instant, const std::string*>> resting_changes_;  // by Work::pending_since
     NameSet overwritten_;              // Work::overwritten of the files without a Work
     std::deque<std::string> backlog_;  // files that may have changed unseen
     Instant backlog_since_;            // its files count as due since then
@@ -241,10 +252,10 @@ class Packer {
     size_t round_files_ = 0;
     Instant examined_until_;  // each change from before then has had a step, or its file has a job
     NameSet unfinished_;      // new files that were partly packed when this round began
-    std::vector<uint32_t> tickets_;  // to answer after this round
-    Instant scan_due_;               // zero: changes may have been missed
-    Instant listing_due_;            // of all directories
-    NameSet unlisted_;               // the directories that are due
+    std::vector<uint32_t> tickets_;     // to answer after this round
+    Instant scan_due_;                  // zero: changes may have been missed
+    Instant relisting_due_{INT64_MAX};  // of the directories in trouble
+    NameSet unlisted_;                  // the directories that are due
     Instant stamps_due_;
     Instant unpacked_shown_at_;
     Instant not_before_;                     // the pack has failed

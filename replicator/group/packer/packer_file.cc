@@ -186,12 +186,12 @@ Status Packer::refresh(const std::string& name, Work& work) {
         // The database may have left the pack under another name, together with its directory.
         if (!TANIST_TRY(pack_->find(name)) && !path_exists(layout_.path_of(name)))
             return Error{Errc::not_found, name};
-        if (work.failing_since.ns == 0 && !ledger_.problems().contains("./" + directory_part(name)))
-            listing_due_ = scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
+        if (work.failing_since.ns == 0) doubt_directory(directory_part(name));
         return here;
     }
     Status belongs = check_name(name);
     if (belongs) belongs = ledger_.refuse_if_served(name);
+    work.is_second_name = !belongs;
     if (!belongs && path_exists(layout_.path_of(name))) return belongs;
     FileView& view = work.view;
     const Instant now = boot_now();
@@ -397,7 +397,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     } else if (stays) {
         work.due = std::max(work.committed_at + kKeepFor, next_poll(work.committed_at + kKeepFor));
     } else {
-        work_.erase(name);
+        erase_work(name);
     }
     return ok_status();
 }
@@ -461,7 +461,7 @@ Status Packer::forget(const std::string& name, Work& work) {
     }
     ledger_.set(name, {});
     ledger_.set_problem(name, ok_status());
-    work_.erase(name);
+    erase_work(name);
     return ok_status();
 }
 
@@ -524,6 +524,11 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     ledger_.set_problem(name, error);
     work.asked.clear();
     work.covered.clear();
+    // No event tells of a lock that ends, or of free room.
+    const bool lasts =
+        error.code == Errc::invalid || error.code == Errc::corrupt || error.code == Errc::io;
+    if (lasts && !work.is_second_name && !work.view.is_kept() && !is_running(work.saving))
+        rest(name);
 }
 
 }  // namespace tanist

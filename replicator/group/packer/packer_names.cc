@@ -77,8 +77,8 @@ Result<bool> has_pages(FileView& view, Pack& pack, const PackedFile& packed, con
 
 // A scan does not show the order of changes, so a deletion must wait for all that it has found.
 Status Packer::take_backlog() {
-    size_t jobs = std::ranges::count_if(work_, [now = boot_now()](const auto& one) {
-        return one.second.due <= now && one.second.queue() == Queue::bulk;
+    size_t jobs = std::ranges::count_if(active_, [now = boot_now()](const auto& one) {
+        return one.second->due <= now && one.second->queue() == Queue::bulk;
     });
     jobs = std::min(jobs, kBacklogJobs - 1);
     for (size_t polls = 0; polls < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
@@ -87,7 +87,8 @@ Status Packer::take_backlog() {
         // A scan is no change, so the grace time of an absent file goes on.
         if (const auto work = work_.find(name); work != work_.end() && work->second.changed) {
             Instant& due = work->second.due;
-            if (due <= boot_now()) due = std::min(due, backlog_since_);
+            if (due <= boot_now() && active_.contains(&work->first))
+                due = std::min(due, backlog_since_);
             continue;
         }
         const KnownFile known = ledger_.get(name);
@@ -142,7 +143,7 @@ void Packer::compare_stamps() {
     if (!is_writable()) return;
     // A watch does not report the rename of a parent directory.
     for (const std::string& directory : watch_.patterns().directories()) {
-        if (!check_directory(directory)) scan_due_ = std::min(scan_due_, stamps_due_);
+        if (!check_directory(directory)) doubt_directory(directory);
     }
     if (uncompared_.empty()) {
         for (const auto& [name, known] : ledger_.files())
@@ -220,7 +221,7 @@ Status Packer::check_reads(Nanos longest) const {
 void Packer::close_compared_views() {
     compared_views_.remove_if([this](const FileView& view) {
         return std::ranges::none_of(
-            work_, [&](const auto& one) { return view.would_unlock(one.second.view); });
+            active_, [&](const auto& one) { return view.would_unlock(one.second->view); });
     });
 }
 
@@ -389,8 +390,8 @@ Status Packer::find_renames() {
     if (arrivals_.empty()) return ok_status();
     control_->group.name_changes.fetch_add(1);
     // A second name may have become the only one.
-    for (const auto& [name, work] : work_) {
-        if (work.failing_since.ns != 0) arrivals_.insert(name);
+    for (const auto& [name, work] : active_) {
+        if (work->failing_since.ns != 0) arrivals_.insert(*name);
     }
     std::map<std::string, FileStamp> strangers;
     for (const std::string& name : std::exchange(arrivals_, {})) {
@@ -403,12 +404,12 @@ Status Packer::find_renames() {
     std::set<int64_t> identities;
     for (const auto& [name, stamp] : strangers) identities.insert(stamp.identity());
     // A look at the new name would drop the locks of a connection by the old one.
-    for (auto& [name, work] : work_) {
-        if (!work.view.is_kept() || strangers.contains(name) ||
-            !identities.contains(work.view.place().stamp.identity()))
+    for (const auto& [name, work] : active_) {
+        if (!work->view.is_kept() || strangers.contains(*name) ||
+            !identities.contains(work->view.place().stamp.identity()))
             continue;
-        start_over(name);
-        work.view.close();
+        start_over(*name);
+        work->view.close();
     }
     auto owners = TANIST_TRY(pack_->names_of(identities));
     for (const int64_t identity : identities) {

@@ -15,22 +15,14 @@ constexpr Nanos kListingLongest = 2ms;  // in one round
 
 }  // namespace
 
-// A group may have a directory for each tenant. So a routine scan lists them over several rounds,
-// and a directory in trouble makes no other one due.
+// A group may have a directory for each tenant, so a routine scan lists them over several rounds.
 Status Packer::scan() {
     std::vector<std::string> names = TANIST_TRY(pack_->names());
     drop_former_losses(names);
-    const Instant now = boot_now();
-    const bool is_routine = scan_due_.ns != 0;
-    if (!is_routine || now >= listing_due_) {
-        unlisted_ = watch_.patterns().directories();
-        listing_due_ = now + kScanEvery;
-    }
-    scan_due_ = listing_due_;
-    for (const auto& [name, sentence] : ledger_.problems()) {
-        if (name.starts_with("./")) unlisted_.insert(name.substr(2));
-    }
-    TANIST_TRY(list_directories(is_routine ? now + kListingLongest : Instant{INT64_MAX}, names));
+    const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
+    unlisted_ = watch_.patterns().directories();
+    TANIST_TRY(
+        list_directories(is_routine ? boot_now() + kListingLongest : Instant{INT64_MAX}, names));
     if (!unused_pattern_.empty()) {
         ledger_.set_problem(".patterns",
                             invalid("the group lacks the configured pattern " + unused_pattern_ +
@@ -53,19 +45,27 @@ Status Packer::scan() {
     return ok_status();
 }
 
+// A directory in trouble is listed again each second, and makes no other file due. It waits for the
+// directories before it, and for a backlog that earlier listings have made long.
 Status Packer::continue_scan() {
+    if (unlisted_.empty() && boot_now() >= relisting_due_ && backlog_.size() <= ledger_.size()) {
+        relisting_due_ = {INT64_MAX};
+        unlisted_ = ledger_.directories_in_trouble();
+    }
     std::vector<std::string> names;
     TANIST_TRY(list_directories(boot_now() + kListingLongest, names));
     if (backlog_.empty()) backlog_since_ = boot_now();
-    backlog_.insert(backlog_.end(), names.begin(), names.end());
+    for (const std::string& name : NameSet(names.begin(), names.end())) backlog_.push_back(name);
     return ok_status();
 }
 
-// Takes at least one directory from `unlisted_`, and adds its files to `names`.
+// Takes at least one directory from `unlisted_`. Adds the files that may have changed to `names`.
 Status Packer::list_directories(Instant until, std::vector<std::string>& names) {
     while (!unlisted_.empty()) {
         const std::string directory = std::move(unlisted_.extract(unlisted_.begin()).value());
-        Status listed = watch_.list(directory, "", names);
+        const bool had_trouble = ledger_.problems().contains("./" + directory);
+        std::vector<std::string> found;
+        Status listed = watch_.list(directory, "", found);
         const Status marked = watch_.patterns().mark(layout_, directory);
         Status accepted = accept_directory(directory);
         if (pack_->failed()) return accepted;
@@ -73,10 +73,30 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         if (listed) listed = accepted;
         if (listed) listed = marked;
         ledger_.set_problem("./" + directory, listed);
-        if (!listed) scan_due_ = std::min(scan_due_, boot_now() + kScanInTrouble);
+        if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + kScanInTrouble);
+        names.insert(names.end(), found.begin(), found.end());
+        // No event has told of a directory that has left or come back, or that has no watch.
+        if (had_trouble ? accepted.ok() : !listed.ok())
+            TANIST_TRY(doubt_files_in(directory, names));
         if (boot_now() >= until) break;
     }
     return ok_status();
+}
+
+Status Packer::doubt_files_in(const std::string& directory, std::vector<std::string>& names) {
+    control_->group.name_changes.fetch_add(1);
+    for (std::string& name : TANIST_TRY(pack_->names_in(directory))) {
+        if (const auto work = work_.find(name);
+            work != work_.end() && !active_.contains(&work->first))
+            touch(name, true);
+        names.push_back(std::move(name));
+    }
+    return ok_status();
+}
+
+// The next round lists a directory that has begun to fail.
+void Packer::doubt_directory(const std::string& directory) {
+    if (!ledger_.problems().contains("./" + directory)) unlisted_.insert(directory);
 }
 
 // An absent file counts as deleted only in the directory that had it. The group's own directory
