@@ -19,7 +19,8 @@ namespace {
 constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
-constexpr Nanos kExtendsUntil = 40ms;    // after a round's start
+constexpr Nanos kBulkShortest = 1ms;
+constexpr Nanos kExtendsUntil = 40ms;  // after a round's start
 constexpr Nanos kRestForEach = 1ms;
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kBetweenRoomChecks = 200ms;
@@ -405,25 +406,38 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
 // sync of the pack would answer few of them. Too many answers at once would overwrite each other.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
     const bool has_only_commits = queue == Queue::commits && files.size() == round_files_;
-    Instant end = boot_now() + kQueueLongest;
+    const Instant began = boot_now();
+    // The answers follow the round. So while a program waits, bulk work only doubles that round.
+    Instant end =
+        began + (queue == Queue::bulk ? std::clamp(began - round_at_, kBulkShortest, kQueueLongest)
+                                      : kQueueLongest);
     int64_t owed =
         queue == Queue::awaited ? std::min<size_t>(files.size(), ControlGroup::kAnswers) / 2 : 0;
     for (const auto& [since, name] : files) {
         if (queue == Queue::bulk && !long_steps_.batch_has_room(boot_now())) break;
         TANIST_TRY(advance_or_retry(*name));
         if (--owed > 0 || boot_now() <= end) continue;
+        if (queue == Queue::bulk && boot_now() - began < kQueueLongest && !is_asked()) {
+            end = boot_now() + kBulkShortest;
+            continue;
+        }
         if (!has_only_commits || !may_extend_round()) break;
         end = boot_now() + kQueueLongest;
     }
     return ok_status();
 }
 
+bool Packer::is_asked() const {
+    if (!tickets_.empty()) return true;
+    std::vector<Readable> request{{requests_.fd()}};
+    wait_readable(request, 0ns);
+    return request[0].is;
+}
+
 // Each round costs both nodes a commit, and the replica a sync. If processors are scarce, short
 // rounds make a backlog of commits grow. So a round goes on if nothing waits for its end.
 bool Packer::may_extend_round() const {
-    std::vector<Readable> request{{requests_.fd()}};
-    wait_readable(request, 0ns);
-    const bool is_awaited = request[0].is || !tickets_.empty() || commits_wait();
+    const bool is_awaited = is_asked() || commits_wait();
     const bool has_other_work = !backlog_.empty() || !untidy_.empty();
     return !is_awaited && !has_other_work && boot_now() - round_at_ < kExtendsUntil;
 }

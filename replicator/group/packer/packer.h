@@ -146,6 +146,7 @@ class Packer {
     Status pack_what_is_due();
     std::map<Queue, DueFiles> find_due();
     Status take_short_steps(Queue queue, const DueFiles& files);
+    bool is_asked() const;  // a program waits for this round or the next
     bool may_extend_round() const;
     Status take_long_step(const DueFiles& files);
     std::set<int64_t> files_with_job() const;
