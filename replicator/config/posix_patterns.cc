@@ -70,7 +70,7 @@ std::vector<std::string> split_lines(const std::string& text) {
 
 // False for a list that is empty, cut within a line, or zero-filled.
 bool has_whole_lines(ByteView text) {
-    return as_text(text).ends_with('\n') && std::ranges::count(text, 0) == 0;
+    return as_text(text).ends_with('\n') && as_text(text).find('\0') == std::string::npos;
 }
 
 // A group may have thousands of patterns. Their directories have no wildcards, so most differ
@@ -210,10 +210,14 @@ bool names_several_files(const std::string& path) {
 
 }  // namespace
 
+// Each commit of the group asks this while any file is behind, so it builds no set of names.
 bool follows_pack(const Layout& group, const std::string& name) {
     if (path_exists(group.follows())) return true;
-    const Result<NameSet> behind = read_behind(group);
-    return !behind || behind->contains(name);
+    const Result<Bytes> list = read_file(group.behind(), kNamesBytesMax);
+    if (!list) return list.error().code != Errc::not_found;
+    const std::string line = "\n" + name + "\n";
+    return !has_whole_lines(*list) || as_text(*list).starts_with(line.substr(1)) ||
+           ::memmem(list->data(), list->size(), line.data(), line.size()) != nullptr;
 }
 
 std::string say_names(const NameSet& names) {
