@@ -83,6 +83,9 @@ class DirectoryWatch {
         bool is_write;         // not only a change of its attributes
     };
 
+    // A routine scan lists directories for this long in each round.
+    static constexpr Nanos kListingLongest = std::chrono::milliseconds(2);
+
     // `commits`: also reports each write to a database or to its WAL.
     DirectoryWatch(std::string root, Patterns patterns, bool commits);
     DirectoryWatch(const DirectoryWatch&) = delete;

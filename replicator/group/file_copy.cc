@@ -558,15 +558,14 @@ Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     const Result<bool> marked = refresh(view);
     if (marked && !may_save(bytes_max)) return false;
     view.close();
-    // A user's copy of a database has the mark, too.
-    // The count reads all changes, and each deletion or rename leads here without a file.
-    const bool is_absent = !marked && marked.error().code == Errc::not_found;
+    const bool is_headless = !marked && is_no_database(marked.error()) && has_lost_header(path_);
+    // A user's copy of a database has the mark, too. The count reads all changes, so it comes last.
     const bool was_ours =
-        known_.tag != 0 || (!is_absent && TANIST_TRY(pack.count_changes(name_)) != 0);
-    if (marked || (was_ours && is_no_database(marked.error()) && has_lost_header(path_))) {
+        (marked || is_headless) && (known_.tag != 0 || TANIST_TRY(pack.count_changes(name_)) != 0);
+    if (marked || was_ours) {
         TANIST_TRY(
             set_aside(doubted_ || !was_ours ? layout_.diverged_files() : layout_.removed(), false));
-    } else if (!is_absent && !is_no_database(marked.error()) &&
+    } else if (marked.error().code != Errc::not_found && !is_no_database(marked.error()) &&
                !(marked.error().code == Errc::io && known_.tag == 0)) {
         return marked.error();
     }

@@ -35,7 +35,7 @@ def directories_in_trouble_keep_no_later_one_from_its_turn(lab):
     tenants(lab, 60), lab.cluster(), lab.stop('a'), os.rename('a/t', 'away'), os.mkdir('a/t')
     with lab.failing_disk(STATS_ARE_SLOW='slow'):
         lab.start('a')
-    eventually(lambda: 'cannot list' in lab.problems('a')), os.symlink('a/t/[1-2]?/.', 'slow'), eventually(lambda: os.path.exists('slow.seen'))
+    eventually(lambda: 'cannot list' in lab.problems('a')), os.symlink('a/t/[1-2]?/', 'slow'), eventually(lambda: os.path.exists('slow.seen'))
     shutil.copy('model', 'away/9/new.db'), os.rename('away/9', 'a/t/9'), shows('b/t/9/new.db', 1)
 
 
@@ -53,3 +53,14 @@ def resting_files_count_as_pending_and_wake_when_they_are_mended(lab):
     eventually(lambda: lab.databases('a')['with_problem'] == lab.databases('a')['pending'] == 300)
     [os.remove(f'a/{number}.db') for number in range(150)], [shutil.copy('model', f'a/{number}.db') for number in range(150, 300)]
     eventually(lambda: lab.databases('a')['with_problem'] == lab.databases('a')['pending'] == 0), become_equal('a', 'b')
+
+
+@case
+def a_replica_lists_no_other_directory_again_for_one_in_trouble(lab):
+    tenants(lab, 2), lab.cluster(), lab.stop('b'), os.rename('b/t/0', 'away'), os.symlink(os.path.abspath('away'), 'b/t/0')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.start('b')
+    eventually(lambda: 'is a link' in lab.problems('b')), os.symlink('0 open:*/b/t/1/.group-part', 'fails')
+    os.remove('b/t/0'), shows('b/t/0/x.db', 1)
+    eventually(lambda: not lab.databases('b')['problems'] or os.path.islink('fails.seen'))
+    assert not os.path.islink('fails.seen')

@@ -162,7 +162,6 @@ class Packer {
     Status continue_scan();
     Status list_directories(Instant until, std::vector<std::string>& names);
     Status doubt_files_in(const std::string& directory, std::vector<std::string>& names);
-    void doubt_directory(const std::string& directory);
     Status accept_directory(const std::string& directory);
     Status check_directory(const std::string& directory) const;
     Status refuse_unpacked_commits();

@@ -183,11 +183,12 @@ Status Packer::advance(const std::string& name, Work& work) {
 
 Status Packer::refresh(const std::string& name, Work& work) {
     if (!watch_.patterns().match(name)) return Error{Errc::not_found, name};
-    if (const Status here = check_directory(directory_part(name)); !here) {
+    const std::string directory = directory_part(name);
+    if (const Status here = check_directory(directory); !here) {
         // The database may have left the pack under another name, together with its directory.
         if (!TANIST_TRY(pack_->find(name)) && !path_exists(layout_.path_of(name)))
             return Error{Errc::not_found, name};
-        if (work.failing_since.ns == 0) doubt_directory(directory_part(name));
+        if (!ledger_.problems().contains("./" + directory)) unlisted_.insert(directory);
         return here;
     }
     Status belongs = check_name(name);

@@ -143,7 +143,8 @@ void Packer::compare_stamps() {
     if (!is_writable()) return;
     // A watch does not report the rename of a parent directory.
     for (const std::string& directory : watch_.patterns().directories()) {
-        if (!check_directory(directory)) doubt_directory(directory);
+        if (!ledger_.problems().contains("./" + directory) && !check_directory(directory))
+            unlisted_.insert(directory);
     }
     if (uncompared_.empty()) {
         for (const auto& [name, known] : ledger_.files())

@@ -11,7 +11,6 @@ namespace {
 
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
-constexpr Nanos kListingLongest = 2ms;  // in one round
 
 }  // namespace
 
@@ -21,8 +20,8 @@ Status Packer::scan() {
     drop_former_losses(names);
     const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
     unlisted_ = watch_.patterns().directories();
-    TANIST_TRY(
-        list_directories(is_routine ? boot_now() + kListingLongest : Instant{INT64_MAX}, names));
+    TANIST_TRY(list_directories(
+        is_routine ? boot_now() + DirectoryWatch::kListingLongest : Instant{INT64_MAX}, names));
     if (!unused_pattern_.empty()) {
         ledger_.set_problem(".patterns",
                             invalid("the group lacks the configured pattern " + unused_pattern_ +
@@ -53,7 +52,7 @@ Status Packer::continue_scan() {
         unlisted_ = ledger_.directories_in_trouble();
     }
     std::vector<std::string> names;
-    TANIST_TRY(list_directories(boot_now() + kListingLongest, names));
+    TANIST_TRY(list_directories(boot_now() + DirectoryWatch::kListingLongest, names));
     if (backlog_.empty()) backlog_since_ = boot_now();
     for (const std::string& name : NameSet(names.begin(), names.end())) backlog_.push_back(name);
     return ok_status();
@@ -92,11 +91,6 @@ Status Packer::doubt_files_in(const std::string& directory, std::vector<std::str
         names.push_back(std::move(name));
     }
     return ok_status();
-}
-
-// The next round lists a directory that has begun to fail.
-void Packer::doubt_directory(const std::string& directory) {
-    if (!ledger_.problems().contains("./" + directory)) unlisted_.insert(directory);
 }
 
 // An absent file counts as deleted only in the directory that had it. The group's own directory

@@ -99,7 +99,7 @@ Nanos Unpacker::until_due() const {
         const bool waits_for_thread = behind.is_long || !may_begin(name);
         due = std::min(due, waits_for_thread ? std::max(behind.due, poll) : behind.due);
     }
-    if (!backlog_.empty() || !next_backlog_.empty()) due = now;
+    if (!backlog_.empty() || !next_backlog_.empty() || !unlisted_.empty()) due = now;
     if (!compares_) due = std::min(due, std::max(comparison_.due(), comparison_due_));
     return pack_ ? due - now : 1s;
 }
@@ -398,7 +398,9 @@ Status Unpacker::find_changes() {
     for (const DirectoryWatch::Change& change : local) {
         if (check_name(change.name)) next_backlog_.insert(change.name);
     }
-    return is_complete && boot_now() < scan_due_ ? ok_status() : scan(true);
+    if (!is_complete || boot_now() >= scan_due_) TANIST_TRY(scan(true));
+    return continue_scan(is_complete && !does_all() ? boot_now() + DirectoryWatch::kListingLongest
+                                                    : Instant{INT64_MAX});
 }
 
 Status Unpacker::scan(bool is_routine) {
@@ -411,21 +413,47 @@ Status Unpacker::scan(bool is_routine) {
         if (name.starts_with("./") && !directories.contains(name.substr(2)))
             ledger_.set_problem(name, ok_status());
     }
-    for (const std::string& directory : directories) {
-        Status listed = check_mounts(layout_, directory);
-        if (listed) listed = make_parents(layout_.root(), directory);
-        if (listed) listed = watch_->list(directory, "", *names);
-        if (listed) listed = watch_->patterns().mark(layout_, directory);
-        if (listed) listed = accept_directory(layout_, directory);
-        ledger_.set_problem("./" + directory, listed);
-        if (!listed) scan_due_ = boot_now() + 1s;
-    }
+    unlisted_ = directories;
+    if (!is_routine) TANIST_TRY(list_directories({INT64_MAX}, *names));
     for (const auto& [name, known] : ledger_.files()) names->push_back(name);
     for (const std::string& name : *names) {
         if (check_name(name)) (is_routine ? next_backlog_ : backlog_).insert(name);
     }
     if (!is_routine && !backlog_shows_) backlog_shows_ = seen_;
     last_change_ = *last;
+    return ok_status();
+}
+
+// As on the primary, a routine scan takes several rounds, and trouble makes no other directory due.
+Status Unpacker::continue_scan(Instant until) {
+    if (unlisted_.empty() && boot_now() >= relisting_due_) {
+        relisting_due_ = {INT64_MAX};
+        unlisted_ = ledger_.directories_in_trouble();
+    }
+    std::vector<std::string> names;
+    TANIST_TRY(list_directories(until, names));
+    for (const std::string& name : names) {
+        if (check_name(name)) next_backlog_.insert(name);
+    }
+    return ok_status();
+}
+
+// Takes at least one directory from `unlisted_`. Adds the files that may have changed to `names`.
+Status Unpacker::list_directories(Instant until, std::vector<std::string>& names) {
+    while (!unlisted_.empty()) {
+        const std::string directory = std::move(unlisted_.extract(unlisted_.begin()).value());
+        const bool had_trouble = ledger_.problems().contains("./" + directory);
+        Status listed = check_mounts(layout_, directory);
+        if (listed) listed = make_parents(layout_.root(), directory);
+        if (listed && had_trouble)
+            std::ranges::move(TANIST_TRY(pack_->names_in(directory)), std::back_inserter(names));
+        if (listed) listed = watch_->list(directory, "", names);
+        if (listed) listed = watch_->patterns().mark(layout_, directory);
+        if (listed) listed = accept_directory(layout_, directory);
+        ledger_.set_problem("./" + directory, listed);
+        if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + 1s);
+        if (boot_now() >= until) break;
+    }
     return ok_status();
 }
 

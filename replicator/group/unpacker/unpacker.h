@@ -99,6 +99,8 @@ class Unpacker {
     Status renew_pack(bool is_lent);
     Status find_changes();
     Status scan(bool is_routine);
+    Status continue_scan(Instant until);
+    Status list_directories(Instant until, std::vector<std::string>& names);
     bool is_doubted(const std::string& name) const;
     Behind& touch(const std::string& name);
     void take_from_backlog(const std::string& name);
@@ -158,6 +160,8 @@ class Unpacker {
     Nanos for_readers_{0};
     bool records_wait_ = false;
     Instant scan_due_;
+    Instant relisting_due_{INT64_MAX};  // of the directories in trouble
+    NameSet unlisted_;                  // the directories that are due
     RateLimit place_checks_{1s};
     Instant close_due_;
     Worker worker_;

@@ -12,6 +12,7 @@ namespace {
 
 constexpr Nanos kAfterNoRoomLongest = 30s;
 constexpr uint32_t kCompareStepBytes = 1u << 20;
+constexpr Nanos kPauseForLateFile = 2ms;  // for each one
 constexpr Nanos kCloseAfter = 2s;
 // A connection costs as much as several writes without one. It pays only if commits come often.
 constexpr Nanos kBusyWithin = 1s;
@@ -223,6 +224,10 @@ void Unpacker::updated(const std::string& name, std::shared_ptr<FileCopy> copy,
     if (!outcome) {
         if (behind.failing_since.ns == 0) behind.failing_since = now;
         Nanos pause = std::clamp<Nanos>((now - behind.failing_since) / 8, 1ms, 1s);
+        // A directory that comes back has its files checked at once.
+        if (!does_all() && ledger_.problems().contains(name) &&
+            ledger_.problems().contains("./" + directory_part(name)))
+            pause = std::max<Nanos>(pause, kPauseForLateFile * std::ssize(behind_));
         // Such a try may have read the whole file.
         if (outcome.error().code == Errc::no_space && behind.is_long && !does_all())
             pause = std::clamp<Nanos>(4 * (now - behind.due), pause, kAfterNoRoomLongest);
