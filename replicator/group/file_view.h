@@ -184,6 +184,7 @@ class FileView {
     Status write_mark(bool marked, FilePlace& known);
     Error changed() const;
     Status open_before_connection();
+    bool index_describes_wal() const;
     // For the wal-index, which a program may have cut. Always busy: a switchover must wait.
     Error why_unread(const Error& error) const {
         return error.is_bad_read ? Error{Errc::busy, error.message} : changed();

@@ -221,6 +221,18 @@ bool FileView::needs_close() const {
     return !recovers() && (!file_.is_in_place() || !index_.is_in_place());
 }
 
+// The program of a new file at this path shares the wal-index. It also shares the WAL, unless it
+// has deleted that. A checkpoint would then put the former frames under that program's page
+// numbers.
+bool FileView::index_describes_wal() const {
+    FilePlace now;
+    if (!read_index(now)) return false;
+    if (now.wal.max_frame == 0) return true;
+    uint8_t last[kWalFrameHeaderBytes];
+    return wal_.read_exactly_at(wal_frame_offset(now.wal.max_frame, now.wal.page_bytes), last) &&
+           decode_wal_frame_header(last).checksum == now.wal.frame_checksum;
+}
+
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
 // connection, the program's own close would have written that WAL back and deleted it.
 void FileView::close() {
@@ -229,11 +241,9 @@ void FileView::close() {
     unpin();
     release();
     const auto is_shared = [&] { return is_locked_by_other_process(index_, kConnectedLock); };
-    // A program of a new file at this path may share that WAL. If it has deleted the WAL instead,
-    // only this connection still has those commits.
-    if (connection_ && !file_.is_in_place() && !has_other_users() &&
-        !(wal_.is_in_place() && is_shared()) && connection_->checkpoint_passive() &&
-        wal_.is_in_place() && !is_shared())
+    const bool may_write_back = connection_ && !file_.is_in_place() && !has_other_users() &&
+                                !(wal_.is_in_place() && is_shared()) && index_describes_wal();
+    if (may_write_back && connection_->checkpoint_passive() && wal_.is_in_place() && !is_shared())
         static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
     if (connection_ && is_shared()) connection_->checkpoint_at_close(false);  // after a lost lock
     // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.

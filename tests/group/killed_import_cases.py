@@ -144,3 +144,14 @@ def a_file_that_waits_for_the_threads_of_two_killed_imports_has_a_problem(lab):
     eventually(lambda: 'y.db' in str(lab.databases('a')['problems']))  # by now both write-backs hang
     create('new', 2), os.rename('new', 'a/y.db'), os.remove('slow')
     eventually(lambda: 'y.db waits for a checkpoint' in str(lab.databases('a'))), os.remove('hang'), shows('b/y.db', 2)
+
+
+@case
+def a_killed_import_that_is_rotated_to_a_new_wal_database_damages_neither(lab):
+    write_back_hangs(lab), shows('b/big.db', 1)
+    is_written_back = lambda index: index[16:20] == index[96:100]  # mxFrame and nBackfill
+    with lab.hanging_thread('a', 'pack'):
+        os.remove('hang'), eventually(lambda: is_written_back(pathlib.Path('a/big.db-shm').read_bytes()))
+        os.rename('a/big.db', 'a/old.db')
+        (db := stock('a/big.db').thing).executescript('PRAGMA journal_mode=WAL; CREATE TABLE t(v); INSERT INTO t VALUES(3)')
+    shows('b/big.db', 3), shows('a/old.db', 1), shows('b/old.db', 1)
