@@ -23,7 +23,6 @@ constexpr Nanos kConnectAfter = 1s;
 constexpr Nanos kKeepFor = 300ms;
 constexpr Nanos kAfterDamageLeast = 500ms;
 constexpr Nanos kAfterDamageMost = 10s;
-constexpr Nanos kPauseForEach = 2ms;
 constexpr Nanos kSavePoll = 10ms;
 constexpr Nanos kReadPatience = 10ms;  // of one step
 constexpr uint64_t kSpareBytesMax = 256u << 20;
@@ -309,9 +308,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
         try_close(view);
-        // After a boot thousands of files may wait here, and each try lists their pages.
-        const Nanos pause = work.queue() == Queue::bulk ? kPauseForEach * std::ssize(active_) : 0ns;
-        work.due = boot_now() + std::max(kRecoverAfter, pause);
+        work.due = boot_now() + kRecoverAfter;
         return ok_status();
     }
     if (job->is_long() && view.is_open()) {
