@@ -155,3 +155,10 @@ def a_killed_import_that_is_rotated_to_a_new_wal_database_damages_neither(lab):
         os.rename('a/big.db', 'a/old.db')
         (db := stock('a/big.db').thing).executescript('PRAGMA journal_mode=WAL; CREATE TABLE t(v); INSERT INTO t VALUES(3)')
     shows('b/big.db', 3), shows('a/old.db', 1), shows('b/old.db', 1)
+
+
+@case
+def a_second_name_of_a_killed_import_holds_up_no_other_commit(lab):
+    write_back_hangs(lab), shows('b/big.db', 1), os.link('a/big.db', 'a/link.db')
+    eventually(lambda: 'second name' in str(lab.databases('a')['problems']))
+    open('a/job.db', 'w').close(), os.remove('a/job.db'), others_commit(lab)

@@ -183,6 +183,7 @@ class Packer {
     Status complete_behind();
     Status leave_behind(const std::map<std::string, PackedFile>& files);
     Status keep_behind(const std::string& from, const std::string& to);
+    void close_renamed_connections(const std::map<std::string, FileStamp>& strangers);
     Status find_renames();
     // packer_catch_up.cc
     Result<bool> check_readers(const std::string& name);

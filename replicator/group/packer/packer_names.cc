@@ -385,6 +385,22 @@ void Packer::keep_doubts(const std::map<std::string, std::string>& new_names) {
     unrecorded_ = listed && write_names(layout_.differing(), after) ? NameSet() : after;
 }
 
+// A look at a file's new name would drop the locks of a connection by its old name. A second name
+// gets no look.
+void Packer::close_renamed_connections(const std::map<std::string, FileStamp>& strangers) {
+    for (const auto& active : active_) {
+        const std::string* name = active.first;
+        Work* work = active.second;
+        const auto is_new_name = [&](const auto& one) {
+            return one.second.identity() == work->view.place().stamp.identity() &&
+                   one.first != *name && ledger_.refuse_if_served(one.first);
+        };
+        if (!work->view.is_kept() || std::ranges::none_of(strangers, is_new_name)) continue;
+        start_over(*name);
+        work->view.close();
+    }
+}
+
 // All renames are found before any is made, because the old name of one may be the new name of
 // another. They precede the jobs, so a reused name does not displace the data that it had.
 Status Packer::find_renames() {
@@ -404,14 +420,7 @@ Status Packer::find_renames() {
     if (strangers.empty()) return ok_status();
     std::set<int64_t> identities;
     for (const auto& [name, stamp] : strangers) identities.insert(stamp.identity());
-    // A look at the new name would drop the locks of a connection by the old one.
-    for (const auto& [name, work] : active_) {
-        if (!work->view.is_kept() || strangers.contains(*name) ||
-            !identities.contains(work->view.place().stamp.identity()))
-            continue;
-        start_over(*name);
-        work->view.close();
-    }
+    close_renamed_connections(strangers);
     auto owners = TANIST_TRY(pack_->names_of(identities));
     for (const int64_t identity : identities) {
         for (const std::string& name : ledger_.names_of(identity)) owners.emplace(identity, name);
