@@ -84,6 +84,9 @@ class Ledger {
     // `name` begins with a dot if the problem is not that of one database.
     void set_problem(const std::string& name, const Status& outcome);
     const std::map<std::string, std::string>& problems() const { return problems_; }
+    std::string problem_of(const std::string& name) const {  // "": it has none
+        return problems_.contains(name) ? problems_.at(name) : "";
+    }
     NameSet directories_in_trouble() const;  // each has a problem under "./" and its name
 
     // Shows the counts, and saves what is due. After a failure a later call tries again.

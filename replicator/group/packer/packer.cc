@@ -199,8 +199,8 @@ Packer::Work& Packer::touch(const std::string& name, bool is_request) {
     return work;
 }
 
-// Requires: the file has neither a job nor an open view. Events and requests end a rest, so the
-// pause may grow with the number of resting files.
+// Events, requests and scans for lost events end a rest. So the pause may grow with the number of
+// resting files. Requires: the file has neither a job nor a connection.
 void Packer::rest(const std::string& name) {
     auto& [key, work] = *work_.find(name);
     work.due = std::max(work.due, boot_now() + kRestForEach * std::ssize(resting_));
@@ -208,6 +208,13 @@ void Packer::rest(const std::string& name) {
     resting_.emplace(work.due, &key);
     if (work.pending_since.ns != 0 && !behind_.contains(name))
         resting_changes_.emplace(work.pending_since, &key);
+}
+
+void Packer::end_rest(const std::string& name) {
+    const auto found = work_.find(name);
+    if (found == work_.end() || active_.contains(&found->first)) return;
+    activate(found->first, found->second);
+    found->second.due = boot_now();
 }
 
 void Packer::activate(const std::string& key, Work& work) {

@@ -137,6 +137,7 @@ class Packer {
     Work& touch(const std::string& name, bool is_request = false);
     void start_over(const std::string& name);
     void rest(const std::string& name);
+    void end_rest(const std::string& name);  // if it rests
     void activate(const std::string& key, Work& work);
     void erase_work(const std::string& name);
     void clear_work();
@@ -161,7 +162,6 @@ class Packer {
     Status scan();
     Status continue_scan();
     Status list_directories(Instant until, std::vector<std::string>& names);
-    Status doubt_files_in(const std::string& directory, std::vector<std::string>& names);
     Status accept_directory(const std::string& directory);
     Status check_directory(const std::string& directory) const;
     Status refuse_unpacked_commits();
@@ -231,7 +231,7 @@ class Packer {
     std::unique_ptr<Pack> pack_;          // null after an error
     std::list<FileView> compared_views_;  // closed after the connections of `work_`
     std::map<std::string, Work> work_;
-    // Each Work is active, or rests until it is due or touched. Rounds walk only the active ones,
+    // Each Work is active, or rests until it is due or touched. Steps walk only the active ones,
     // so thousands of failing files slow no other. The names are keys of `work_`.
     std::map<const std::string*, Work*> active_;
     std::set<std::pair<Instant, const std::string*>> resting_;          // by Work::due

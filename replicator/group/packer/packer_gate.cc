@@ -18,6 +18,8 @@ Status Packer::flush(Nanos patience) {
     const auto lock = enter();
     if (!leads_.load() || gate_ == Gate::closed || draining_) return ok_status();
     listen();
+    // A directory in trouble may have no watch.
+    if (!unlisted_.empty() || !ledger_.directories_in_trouble().empty()) scan_due_ = {};
     // A commit that was under way at the last look becomes visible without an event.
     for (const auto& [name, work] : work_) {
         if (!work.changed) touch(name);

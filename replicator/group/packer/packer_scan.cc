@@ -31,6 +31,7 @@ Status Packer::scan() {
     // Files that still wait keep their turn, or frequent scans would never reach the last ones.
     NameSet more(names.begin(), names.end());
     if (!is_routine) arrivals_ = more;
+    while (!is_routine && !resting_.empty()) end_rest(*resting_.begin()->second);
     control_->group.name_changes.fetch_add(1);
     if (is_routine && !folded_) folded_ = 0;
     for (const auto& [name, known] : ledger_.files()) more.insert(name);
@@ -62,7 +63,7 @@ Status Packer::continue_scan() {
 Status Packer::list_directories(Instant until, std::vector<std::string>& names) {
     while (!unlisted_.empty()) {
         const std::string directory = std::move(unlisted_.extract(unlisted_.begin()).value());
-        const bool had_trouble = ledger_.problems().contains("./" + directory);
+        const std::string trouble = ledger_.problem_of("./" + directory);
         std::vector<std::string> found;
         Status listed = watch_.list(directory, "", found);
         const Status marked = watch_.patterns().mark(layout_, directory);
@@ -73,22 +74,14 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         if (listed) listed = marked;
         ledger_.set_problem("./" + directory, listed);
         if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + kScanInTrouble);
-        names.insert(names.end(), found.begin(), found.end());
         // No event has told of a directory that has left or come back, or that has no watch.
-        if (had_trouble ? accepted.ok() : !listed.ok())
-            TANIST_TRY(doubt_files_in(directory, names));
+        if (trouble != ledger_.problem_of("./" + directory) || (!listed && accepted)) {
+            control_->group.name_changes.fetch_add(1);
+            std::ranges::move(TANIST_TRY(pack_->names_in(directory)), std::back_inserter(found));
+            for (const std::string& name : found) end_rest(name);
+        }
+        std::ranges::move(found, std::back_inserter(names));
         if (boot_now() >= until) break;
-    }
-    return ok_status();
-}
-
-Status Packer::doubt_files_in(const std::string& directory, std::vector<std::string>& names) {
-    control_->group.name_changes.fetch_add(1);
-    for (std::string& name : TANIST_TRY(pack_->names_in(directory))) {
-        if (const auto work = work_.find(name);
-            work != work_.end() && !active_.contains(&work->first))
-            touch(name, true);
-        names.push_back(std::move(name));
     }
     return ok_status();
 }

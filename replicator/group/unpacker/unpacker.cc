@@ -445,8 +445,13 @@ Status Unpacker::list_directories(Instant until, std::vector<std::string>& names
         const bool had_trouble = ledger_.problems().contains("./" + directory);
         Status listed = check_mounts(layout_, directory);
         if (listed) listed = make_parents(layout_.root(), directory);
-        if (listed && had_trouble)
-            std::ranges::move(TANIST_TRY(pack_->names_in(directory)), std::back_inserter(names));
+        if (listed && had_trouble) {
+            for (std::string& name : TANIST_TRY(pack_->names_in(directory))) {
+                if (const auto behind = behind_.find(name); behind != behind_.end())
+                    behind->second.due = std::min(behind->second.due, boot_now());
+                names.push_back(std::move(name));
+            }
+        }
         if (listed) listed = watch_->list(directory, "", names);
         if (listed) listed = watch_->patterns().mark(layout_, directory);
         if (listed) listed = accept_directory(layout_, directory);
