@@ -410,8 +410,8 @@ class Groups(Lab):
         def has_name(task):
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
                 return (task / 'comm').read_text() == f'tanist-{name}\n'
-        task, = filter(has_name, pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir())
-        return task
+        tasks = filter(has_name, pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir())
+        return min(tasks, key=lambda task: int(task.name))  # its background threads inherit the name
 
     @contextlib.contextmanager
     def hanging_thread(self, node, name):
