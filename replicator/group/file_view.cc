@@ -46,7 +46,10 @@ Error FileView::changed() const {
 
 Status FileView::open_files(uint64_t inode) {
     const bool has_locks = connection_ || pinned_ || held_ != Held::nothing;
-    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) close();
+    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) {
+        if (writes_back()) return changed();
+        close();
+    }
     TANIST_TRY(open_once(file_, path_, File::Mode::read));
     const Result<FileStat> opened = file_.stat();
     if (!opened || opened->inode != inode) return changed();
@@ -64,6 +67,7 @@ Status FileView::refresh() {
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
     if (!stamp || stamp->bytes == 0) {
+        if (writes_back()) return changed();
         close();
         return stamp ? Error{Errc::not_found, path_ + " is empty"} : stamp.error();
     }

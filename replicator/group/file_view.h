@@ -146,7 +146,7 @@ class FileView {
     bool is_slow_to_close() const;
     // Runs close() on another thread, or else here. That counts as a write-back.
     void begin_close();
-    // True: refresh() would first close files that have left their paths, or wait for
+    // True: refresh() would first close files that have left their paths, or be busy for
     // begin_close().
     bool needs_close() const;
 
