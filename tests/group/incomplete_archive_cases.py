@@ -2,6 +2,7 @@
 import shutil
 
 from archive_cases import bases, commit, fail_over, restored, set_up, start
+from crowd_cases import frozen
 from groups import *
 from hidden_restore_cases import paused
 from power_cases import now
@@ -143,7 +144,9 @@ def a_former_primary_that_returns_after_its_files_have_expired_hides_no_time(lab
     start(lab, 'b', '--keep', '2s', '--base-every', '500ms')
     eventually(lambda: commit(lab, 'b', 2) and int(os.path.basename(min(glob.glob('archive/*/log/*')))[:20]) > 1)
     lab.stop('b'), start(lab, 'b', '--keep', '30d', '--base-every', '1d'), commit(lab, 'b', 3), os.rename('b.sock', 'b.away')
-    start(lab, 'a'), os.remove('a.sock'), insert(db := lab.connect('a/x.db'), 7), db.execute('SELECT tanist_position()'), (then := now())
+    with frozen(lab, 'b'):  # or b tells a of its epoch
+        start(lab, 'a'), os.remove('a.sock')
+    insert(db := lab.connect('a/x.db'), 7), db.execute('SELECT tanist_position()'), (then := now())
     insert(db, 8), db.close(), lab.stop('a'), commit(lab, 'b', 4)
     assert restored(lab, '--to-time', then)[-1] == 3
 
