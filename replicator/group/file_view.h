@@ -146,8 +146,7 @@ class FileView {
     bool is_slow_to_close() const;
     // Runs close() on another thread, or else here. That counts as a write-back.
     void begin_close();
-    // True: refresh() would first close files that have left their paths, or be busy for
-    // begin_close().
+    // True: a file of this view has left its path, or the work of begin_close() still runs.
     bool needs_close() const;
 
   private:

@@ -221,9 +221,8 @@ bool FileView::needs_close() const {
     return !recovers() && (!file_.is_in_place() || !index_.is_in_place());
 }
 
-// The program of a new file at this path shares the wal-index. It also shares the WAL, unless it
-// has deleted that. A checkpoint would then put the former frames under that program's page
-// numbers.
+// The program of a new file at this path may delete the WAL, and go on with the wal-index. A
+// checkpoint would then write the former frames under that program's page numbers.
 bool FileView::index_describes_wal() const {
     FilePlace now;
     if (!read_index(now)) return false;
