@@ -28,7 +28,25 @@ struct LateFiles {
         const bool is_late = names.empty() || std::ranges::count(names, hash_of(name)) != 0;
         return is_late ? all : std::max(all, others);
     }
+    // True if `earlier` has each of these names, in this order. Its names may then stand for them.
+    bool is_within(const LateFiles& earlier) const {
+        auto name = names.begin();
+        for (const Hash other : earlier.names) name += name != names.end() && *name == other;
+        return name == names.end();
+    }
+    uint64_t hash_of_names() const {
+        Bytes bytes;
+        for (const Hash name : names) ByteWriter(bytes).u32(name);
+        return hash64(bytes);
+    }
     bool operator==(const LateFiles&) const = default;
+};
+
+// A later `others` for a list that the receiver has already.
+struct LateUpdate {
+    Lsn others;
+    uint64_t names_hash = 0;  // of that list
+    bool operator==(const LateUpdate&) const = default;
 };
 
 }  // namespace tanist

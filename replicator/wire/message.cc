@@ -96,14 +96,24 @@ void transfer(auto& io, Is<Heartbeat> auto& m) {
     transfer_rest(io, m);
 }
 
-void transfer_rest(ByteWriter& out, const LateFiles& late) {
-    if (!late.names.empty()) out.fields(late.others);
-    for (const LateFiles::Hash name : late.names) out.fields(name);
+constexpr Lsn kUpdateFollows{UINT64_MAX};  // no log reaches it
+
+void transfer_rest(ByteWriter& out, const Ack& ack) {
+    if (ack.late_update)
+        return out.fields(kUpdateFollows, ack.late_update->others, ack.late_update->names_hash);
+    if (!ack.late.names.empty()) out.fields(ack.late.others);
+    for (const LateFiles::Hash name : ack.late.names) out.fields(name);
 }
 
-void transfer_rest(ByteReader& in, LateFiles& late) {
+void transfer_rest(ByteReader& in, Ack& ack) {
+    LateFiles& late = ack.late;
     if (in.left() < sizeof late.others + sizeof(LateFiles::Hash)) return;
     in.fields(late.others);
+    if (late.others == kUpdateFollows) {
+        late = {};
+        LateUpdate& update = ack.late_update.emplace();
+        return in.fields(update.others, update.names_hash);
+    }
     // Bytes that are left are refused.
     late.names.resize(std::min(in.left() / sizeof(LateFiles::Hash), LateFiles::kNamesMax));
     for (LateFiles::Hash& name : late.names) in.fields(name);
@@ -111,7 +121,7 @@ void transfer_rest(ByteReader& in, LateFiles& late) {
 
 void transfer(auto& io, Is<Ack> auto& m) {
     io.fields(m.received, m.durable, m.applied, m.credit, m.echo_ns);
-    transfer_rest(io, m.late);
+    transfer_rest(io, m);
 }
 
 void transfer(auto& io, Is<SyncBegin> auto& m) {

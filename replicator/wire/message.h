@@ -100,6 +100,7 @@ struct Envelope {
 
 // Hello::capabilities: the primary reads Ack::late. 1 and 2 stand for earlier forms of it.
 constexpr uint32_t kTakesLateFiles = 4;
+constexpr uint32_t kTakesLateUpdates = 8;  // it reads Ack::late_update
 static_assert(LateFiles::kNamesMax * sizeof(LateFiles::Hash) + 64 <= limits::kControlBodyBytesMax);
 
 // The upper half of a session's number names the primary's process. Its last kProcessBits are
@@ -195,6 +196,8 @@ struct Ack {
     uint64_t credit = 0;  // running total, as in Welcome
     int64_t echo_ns = 0;  // from the newest heartbeat; 0: none yet
     LateFiles late = {};  // only after kTakesLateFiles
+    // Only after kTakesLateUpdates, and in the place of `late`.
+    std::optional<LateUpdate> late_update = {};
 };
 
 struct NeedSync {

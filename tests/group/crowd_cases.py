@@ -157,6 +157,27 @@ def acknowledgements_do_not_each_name_a_late_crowd(lab):
 
 
 @case
+def applied_commits_do_not_each_wait_for_the_list_of_a_late_crowd(lab):
+    paths = crowd('a')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create('a/x.db'), lab.cluster(), lab.kill('a'), (carried := relay(lab, 'b')), lab.start('a'), lab.streams('a')
+    os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
+    insert(db := lab.waiting('a/x.db', 'applied:1'), 0), carried.clear(), db.executescript('INSERT INTO t VALUES(1);' * 100)
+    assert sum(carried) < 100 * CROWD * 4 and len(values('b/x.db')) == 101
+
+
+@case
+def a_file_that_joins_a_late_crowd_is_not_confirmed_as_applied(lab):
+    paths = crowd('a')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        create('a/x.db'), create('a/y.db'), lab.cluster()
+    os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
+    with lab.write_lock('b/y.db'):
+        insert(lab.waiting('a/x.db', 'applied:1'), 1)
+        assert failure(lab.waiting('a/y.db', 'applied:1', '2s'), 'INSERT INTO t VALUES(1)') == UNCONFIRMED
+
+
+@case
 def a_replica_applies_a_large_commit_before_it_deletes_a_crowd(lab):
     paths = crowd('a')
     with lab.failing_disk(SYNCS_HANG='hang'):

@@ -65,6 +65,7 @@ struct ReplicaProgress::State {
     NodeKey node;
     Lsn received, durable, applied;
     LateFiles late_files;  // the last list, while it says more than `applied`
+    uint64_t late_names_hash = 0;
     uint64_t session = 0;
     // Cumulative since the session's start. Invariant: sent <= credit.
     uint64_t sent = 0;
@@ -131,6 +132,7 @@ struct ReplicaProgress::State {
     void on_time();
     void welcome(const Welcome& welcome);
     void check_history(const LogPoint& ours);
+    bool take_late_files(const Ack& ack);
     void acknowledged(const Ack& ack, uint64_t of_sync);
     void refuse(const Envelope& envelope, const Refuse& refuse);
     void sync_ask(const SyncAsk& ask);
@@ -173,7 +175,7 @@ void ReplicaProgress::State::connect() {
     emit(output::Connect{});
     Hello hello;
     if (self.is_group) hello.version_min = hello.version_max = kGroupWireVersion;
-    if (self.is_group) hello.capabilities = kTakesLateFiles;
+    if (self.is_group) hello.capabilities = kTakesLateFiles | kTakesLateUpdates;
     hello.cluster = self.cluster;
     hello.group = self.group;
     hello.node = self.node;
@@ -352,6 +354,18 @@ void ReplicaProgress::State::on(const input::HistoryLookedUp& event) {
     check_history(*event.point);
 }
 
+// The replica sends a long list seldom, and the last one stays true. An update of another list
+// could confirm a database that has become late. True: `late_files` has changed.
+bool ReplicaProgress::State::take_late_files(const Ack& ack) {
+    const bool follows = phase == Phase::streaming;
+    const std::optional<LateUpdate>& update = ack.late_update;
+    if (follows && update && !late_files.names.empty() && update->names_hash == late_names_hash)
+        return std::exchange(late_files.others, update->others) != update->others;
+    if (follows && ack.late.names.empty() && applied < late_files.others) return false;
+    late_names_hash = ack.late.hash_of_names();
+    return std::exchange(late_files, ack.late) != ack.late;
+}
+
 // `of_sync`: the number of the last sync for which the replica had begun its log anew. If a newer
 // sync has begun, the replica may have discarded the log that it reports about. Then only the
 // credit counts.
@@ -374,9 +388,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     durable = later(ack.durable, durable);
     applied = later(ack.applied, applied);
     bool changed = received != was[0] || durable != was[1] || applied != was[2];
-    // The replica sends a long list seldom, and the last one stays true.
-    const bool keeps_list = follows && ack.late.names.empty() && applied < late_files.others;
-    if (!keeps_list) changed |= std::exchange(late_files, ack.late) != ack.late;
+    changed |= take_late_files(ack);
     if (phase == Phase::streaming &&
         std::max({received, applied, late_files.others}) > log.end.position.lsn) {
         return fail("it acknowledged what was never sent", false);

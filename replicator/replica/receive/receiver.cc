@@ -132,6 +132,7 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     session->link = event.from;
     session->epoch = event.envelope.epoch;
     session->takes_late_files = (hello.capabilities & kTakesLateFiles) != 0;
+    session->takes_late_updates = (hello.capabilities & kTakesLateUpdates) != 0;
     heard = now;
     copies.follow(static_cast<uint32_t>(session->id >> 32));
     epoch_seen = std::max(epoch_seen, session->epoch);
@@ -214,18 +215,23 @@ void Receiver::State::ack_after(Instant since) {
     ack_at = std::min(ack_at.value_or(due), due);
 }
 
-// A long list in each acknowledgement would fill the link, and delay every confirmation.
-LateFiles Receiver::State::late_files_if_due() {
+// A long list in each acknowledgement would fill the link, and delay every confirmation. Between
+// two lists, an update confirms the commits of the other databases.
+void Receiver::State::add_late_files(Ack& ack) {
     constexpr int64_t kNamesAlwaysSent = 32;
     constexpr Nanos kPauseForName = Nanos(62500);  // 64 kB a second
     const int64_t names = std::ssize(late_files.names);
-    if (names <= kNamesAlwaysSent) return late_files;
-    if (now < session->late_files_due) {
+    if (names <= kNamesAlwaysSent) {
+        ack.late = late_files;
+    } else if (now >= session->late_files_due) {
+        session->late_files_due = now + names * kPauseForName;
+        ack.late = session->late_files_sent = late_files;
+        session->late_names_hash = late_files.hash_of_names();
+    } else {
         ack_at = session->late_files_due;
-        return {};
+        if (session->takes_late_updates && late_files.is_within(session->late_files_sent))
+            ack.late_update = {late_files.others, session->late_names_hash};
     }
-    session->late_files_due = now + names * kPauseForName;
-    return late_files;
 }
 
 void Receiver::State::ack() {
@@ -238,7 +244,7 @@ void Receiver::State::ack() {
     if (sync_has_log()) ack.durable = std::min(ack.durable, sync_begin.base.lsn);
     // Until the sync is installed, the database and the sync's log do not belong together.
     ack.applied = sync == SyncStep::none ? applied : Lsn(0);
-    if (sync == SyncStep::none && session->takes_late_files) ack.late = late_files_if_due();
+    if (sync == SyncStep::none && session->takes_late_files) add_late_files(ack);
     ack.credit = session->credit.granted();
     ack.echo_ns = session->echo_ns;
     send(session->link, session->id, epoch, ack);

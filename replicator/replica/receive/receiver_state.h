@@ -94,7 +94,7 @@ struct Receiver::State {
     void proceed();
     void welcome();
     void ack();
-    LateFiles late_files_if_due();
+    void add_late_files(Ack& ack);
     void ack_after(Instant since);
     void data(const Envelope& envelope, const Data& data);
     bool wants_records(const Envelope& envelope) const;

@@ -31,7 +31,10 @@ struct Session {
     int64_t echo_ns = 0;
     RunSplitter runs;
     bool takes_late_files = false;  // the primary does
-    Instant late_files_due;         // a long list waits until then
+    bool takes_late_updates = false;
+    Instant late_files_due;        // a long list waits until then
+    LateFiles late_files_sent;     // the last long list
+    uint64_t late_names_hash = 0;  // of that list
     bool is_urgent = false;  // a commit may wait until the last records are received or applied
     bool receipt_wanted = false;  // of records whose Appended is still to come
     // Numbers of the newest sync that began, and of the newest one whose log was created.

@@ -113,6 +113,17 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture,
     CHECK(action<act::Acknowledged>()->durable == Lsn(4));
 }
 
+TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: only an update of its own late list counts") {
+    stream();
+    log_grows(5);
+    const LateFiles known{Lsn(11), {1, 2}}, other{Lsn(11), {1, 2, 3}};
+    receive(Ack{Lsn(15), Lsn(15), Lsn(10), 0, 0, known});
+    receive(Ack{Lsn(15), Lsn(15), Lsn(10), 0, 0, {}, {{Lsn(15), other.hash_of_names()}}});
+    CHECK(action<act::Acknowledged>() == nullptr);
+    receive(Ack{Lsn(15), Lsn(15), Lsn(10), 0, 0, {}, {{Lsn(14), known.hash_of_names()}}});
+    CHECK(action<act::Acknowledged>()->late == LateFiles{Lsn(14), known.names});
+}
+
 // Equal numbers are not equal history: its acknowledgements must never count.
 TEST_CASE_FIXTURE(ReplicaProgressFixture,
                   "follower: a replica of another history is synced, not counted") {

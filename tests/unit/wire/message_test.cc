@@ -310,4 +310,12 @@ TEST_CASE("message: an ack names at most 16,000 late databases") {
     CHECK_FALSE(decoded(encoded({{}, ack})).ok());
 }
 
+TEST_CASE("message: an update of the late databases is no list") {
+    Ack ack;
+    ack.late_update = {Lsn(9), 77};
+    const Ack read = std::get<Ack>(*decoded(encoded({{}, ack})));
+    CHECK(read.late_update == ack.late_update);
+    CHECK(read.late == LateFiles());
+}
+
 }  // namespace tanist
