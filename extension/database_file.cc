@@ -230,7 +230,7 @@ bool DatabaseFile::role_allows_write() const {
 bool DatabaseFile::follows_pack() const {
     if (!in_group() || (control && control->group.files_lead.load() != 0)) return false;
     const ActingAsOwner owner(layout.db);
-    return tanist::follows_pack(layout, name_in_group);
+    return tanist::follows_pack(layout, name_in_group, &not_behind_in);
 }
 
 bool DatabaseFile::group_pauses() const {

@@ -12,6 +12,7 @@
 
 #include "replicator/base/result.h"
 #include "replicator/config/toml_text.h"
+#include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 
 namespace tanist {
@@ -36,7 +37,8 @@ Result<NameSet> read_whole_names(const std::string& path, const std::string& rem
 Result<NameSet> read_behind(const Layout& group);  // Layout::behind(), for a primary; as above
 // True while the group's pack is the truth for this database: on a replica, and on a new primary
 // until the file has caught up. Also true if that cannot be read.
-bool follows_pack(const Layout& group, const std::string& name);
+// `lacked_in` remembers a list that lacks the name, and spares later calls the reading of it.
+bool follows_pack(const Layout& group, const std::string& name, FileStat* lacked_in = nullptr);
 Status write_names(const std::string& path, const NameSet& names);
 
 class Patterns {

@@ -211,13 +211,22 @@ bool names_several_files(const std::string& path) {
 }  // namespace
 
 // Each commit of the group asks this while any file is behind, so it builds no set of names.
-bool follows_pack(const Layout& group, const std::string& name) {
+bool follows_pack(const Layout& group, const std::string& name, FileStat* lacked_in) {
+    constexpr int64_t kSettledNs = 2'000'000'000;  // some file systems keep only whole seconds
     if (path_exists(group.follows())) return true;
+    const int64_t clock_ns = file_clock_ns();
+    const Result<FileStat> file = stat_path(group.behind());
+    if (!file) return file.error().code != Errc::not_found;
+    if (lacked_in && *lacked_in == *file) return false;
     const Result<Bytes> list = read_file(group.behind(), kNamesBytesMax);
     if (!list) return list.error().code != Errc::not_found;
     const std::string line = "\n" + name + "\n";
-    return !has_whole_lines(*list) || as_text(*list).starts_with(line.substr(1)) ||
-           ::memmem(list->data(), list->size(), line.data(), line.size()) != nullptr;
+    if (!has_whole_lines(*list) || as_text(*list).starts_with(line.substr(1)) ||
+        ::memmem(list->data(), list->size(), line.data(), line.size()) != nullptr)
+        return true;
+    // The next list may reuse the inode. Only a later time of change then tells it from this one.
+    if (lacked_in && file->changed_ns < clock_ns - kSettledNs) *lacked_in = *file;
+    return false;
 }
 
 std::string say_names(const NameSet& names) {

@@ -69,6 +69,7 @@ struct FileStat {
     uint32_t mode = 0;
     uint32_t owner = 0;
     uint32_t group = 0;
+    bool operator==(const FileStat&) const = default;
 };
 
 class File {
