@@ -96,7 +96,7 @@ Result<bool> Packer::catch_up(const std::string& name) {
     ledger_.set(name, known);
     TANIST_TRY(updated);
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
-    TANIST_TRY(write_names(layout_.doubted(), doubted));
+    if (is_doubted) TANIST_TRY(write_names(layout_.doubted(), doubted));
     TANIST_TRY(pack_->set_place(name, {.identity = known.place.stamp.identity()}));
     NameSet rest = behind_;
     rest.erase(name);
