@@ -162,3 +162,61 @@ def a_second_name_of_a_killed_import_holds_up_no_other_commit(lab):
     write_back_hangs(lab), shows('b/big.db', 1), os.link('a/big.db', 'a/link.db')
     eventually(lambda: 'second name' in str(lab.databases('a')['problems']))
     open('a/job.db', 'w').close(), os.remove('a/job.db'), others_commit(lab)
+
+
+def rename_import(lab, *names):
+    """The import gets each of the names in turn, while its write-back hangs."""
+    write_back_hangs(lab), shows('b/big.db', 1), os.remove('hang.seen'), os.symlink('a/big*', 'next'), os.rename('next', 'hang')
+    for count, (old, new) in enumerate(zip(('big', *names), names), 1):
+        os.rename(f'a/{old}.db', f'a/{new}.db'), eventually(lambda: lab.databases('a')['renamed'] == count)
+    insert(lab.waiting('a/x.db', timeout=f'{PATIENCE // 4}s'), 1)
+
+
+def keeps_import(lab, name):
+    os.remove('hang'), is_closed(lab), lab.streams('a')
+    assert values('a/' + name) == values('b/' + name) == [1]
+    assert 'database replaced' not in open('a.log').read() and not lab.must('status', 'a')['notice']
+
+
+@case
+def other_commits_go_on_if_a_killed_import_is_renamed_during_its_write_back(lab):
+    rename_import(lab, 'big2'), keeps_import(lab, 'big2.db')
+
+
+@case
+def other_commits_go_on_if_a_killed_import_is_renamed_twice_during_its_write_back(lab):
+    rename_import(lab, 'big2', 'big3'), keeps_import(lab, 'big3.db')
+
+
+@case
+def other_commits_go_on_if_a_killed_import_gets_its_name_back_during_its_write_back(lab):
+    rename_import(lab, 'big2', 'big'), keeps_import(lab, 'big.db')
+
+
+@case
+def a_killed_import_that_is_renamed_during_its_recovery_keeps_its_commits(lab):
+    recovery_hangs(lab), os.rename('a/big.db', 'a/big2.db'), eventually(lambda: lab.databases('a')['renamed'])
+    insert(lab.waiting('a/x.db', timeout=f'{PATIENCE // 4}s'), 1), os.remove('slow'), keeps_import(lab, 'big2.db')
+
+
+@case
+def a_killed_import_keeps_its_commits_if_its_new_name_is_fenced_during_the_write_back(lab):
+    rename_import(lab, 'big2'), (fenced := beside(lab.must, 'fence', 'a')), os.remove('hang'), fenced.result()
+    assert values('a/big2.db') == [1] and is_read_only('a/big2.db')
+    shows('b/big2.db', 1)
+
+
+@case
+def a_killed_import_keeps_its_commits_if_the_daemon_stops_after_its_rename(lab):
+    rename_import(lab, 'big2'), lab.nodes['a'].terminate(), os.remove('hang'), lab.nodes.pop('a').wait()
+    assert values('a/big2.db') == [1] and not os.path.exists('a/big.db-wal')
+
+
+@case
+def a_deletion_waits_for_a_killed_import_that_is_renamed_before_its_first_copy(lab):
+    create('a/old.db', 1), create('a/x.db'), create('big.db', megabytes=8), killed(path='big.db'), os.symlink('a/big*', 'hang')
+    with lab.failing_disk(SYNCS_HANG='hang', WRITES_HANG='slow'):
+        lab.cluster()
+    os.symlink('a/big.db-shm*', 'slow'), os.rename('big.db-wal', 'a/big.db-wal'), os.rename('big.db', 'a/big.db'), hangs('slow')
+    os.rename('a/big.db', 'a/big2.db'), os.remove('a/old.db'), os.remove('slow')
+    eventually(lambda: 'may be its copy' in str(lab.databases('a'))), os.remove('hang'), is_closed(lab), become_equal('a', 'b')

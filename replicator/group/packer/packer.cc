@@ -267,6 +267,17 @@ bool Packer::listen() {
             work.asked[request.ticket] = request.inode;
         }
     }
+    take_changes();
+    return !requests.empty();
+}
+
+void Packer::take_changes() {
+    // A view that closes a renamed file writes it under the new name, which has no WAL.
+    std::set<int64_t> own_writes;
+    for (const auto& [name, identity] : std::map(closing_)) {
+        own_writes.insert(identity);
+        if (!continue_closing(name, identity)) closing_.erase(name);
+    }
     std::vector<DirectoryWatch::Change> changes;
     if (!watch_.take(changes)) scan_due_ = {};
     for (DirectoryWatch::Change& change : changes) {
@@ -274,7 +285,8 @@ bool Packer::listen() {
         if (change.bypasses_sqlite && !work.overwritten) {
             // The ledger has the stamp that our own mark has left.
             const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
-            work.overwritten = stamp && *stamp != ledger_.get(change.name).place.stamp;
+            work.overwritten = stamp && !own_writes.contains(stamp->identity()) &&
+                               *stamp != ledger_.get(change.name).place.stamp;
         }
         if (change.bypasses_sqlite && change.is_write && work.overwritten)
             work.bypassed_at = work.changed_at;
@@ -286,7 +298,6 @@ bool Packer::listen() {
         if (!work.has_commits && !change.is_of_name && !change.bypasses_sqlite && !work.overwritten)
             work.has_commits = ledger_.files().contains(change.name);
     }
-    return !requests.empty();
 }
 
 // After a failure the ledger has tags that the pack never got, so those files are compared whole.
@@ -399,7 +410,9 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
         in_background_ +=
             work.view.writes_back() || work.view.recovers() || is_running(work.saving);
         overdue_reads_ += work.view.reader().is_reading();
-        if (work.job ? work.job->is_new() : work.unfinished.id != 0) unfinished_.insert(name);
+        const bool waits_to_begin = work.waits_since.ns != 0 && ledger_.get(name).tag == 0;
+        if (work.job ? work.job->is_new() : work.unfinished.id != 0 || waits_to_begin)
+            unfinished_.insert(name);
         if (work.due > now) continue;
         if (!work.job) examined_until_ = std::min(examined_until_, work.due);
         due[work.queue()].emplace_back(work.due, &name);

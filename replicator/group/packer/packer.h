@@ -6,8 +6,8 @@
 //
 // The packer has one thread, and a Worker for comparisons and for pages that are not cached. Each
 // overdue read keeps a thread. At most four more serve checkpoints, closes, recoveries, saves and
-// catch-ups. A short-lived thread frees each large WAL that was deleted. Any other thread may call
-// the public functions.
+// catch-ups. A short-lived thread frees each large WAL that was deleted, or closes a large file
+// that was renamed. Any other thread may call the public functions.
 #pragma once
 
 #include <deque>
@@ -142,6 +142,7 @@ class Packer {
     void erase_work(const std::string& name);
     void clear_work();
     bool listen();
+    void take_changes();
     void round();
     Status open_pack();
     Status pack_what_is_due();
@@ -183,6 +184,10 @@ class Packer {
     Status complete_behind();
     Status leave_behind(const std::map<std::string, PackedFile>& files);
     Status keep_behind(const std::string& from, const std::string& to);
+    void give_up_name(const std::string& name);
+    bool still_closes(const std::string& name, int64_t identity) const;
+    bool continue_closing(const std::string& name, int64_t identity);
+    bool close_former_names(const std::string& name);
     void close_renamed_connections(const std::map<std::string, FileStamp>& strangers);
     Status find_renames();
     // packer_catch_up.cc
@@ -244,6 +249,8 @@ class Packer {
     NameSet directories_;              // as in Layout::directories(): name, birth, volume
     NameSet unsaved_tags_;             // packed states that their files have lost
     NameSet recorded_tags_;            // as in Layout::unsaved()
+    // The renamed files that a view may still have: that view's name, and the file's identity.
+    std::map<std::string, int64_t> closing_;
     // The rest of this pass of compare_stamps(). The copied stamps spare searches in the ledger.
     std::vector<std::pair<std::string, FileStamp>> uncompared_;
     std::set<int64_t> untidy_;

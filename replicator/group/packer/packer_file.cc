@@ -158,7 +158,7 @@ Status Packer::advance(const std::string& name, Work& work) {
             work.due = settled;
             return ok_status();
         }
-        if (work.view.needs_close() && !try_close(work.view))
+        if ((work.view.needs_close() && !try_close(work.view)) || !close_former_names(name))
             return wait_for_write_back(name, work);
         const Status viewed = refresh(name, work);
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);

@@ -174,6 +174,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     const std::string path = layout_.path_of(name);
     if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
     if (!ledger_.refuse_if_served(name)) return ok_status();
+    if (!close_former_names(name)) return Error{Errc::busy, name + " is still being renamed"};
     // A mode stops no program that has opened the file before.
     const bool is_protected = is_write_protected(path);
     if (is_protected && !(view.is_kept() ? view.has_other_users() : is_being_written(path)))

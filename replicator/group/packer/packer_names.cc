@@ -234,7 +234,8 @@ void Packer::compare_step(const std::shared_ptr<Pack>& pack) {
     const KnownFile known = ledger_.get(turn.name);
     const auto work = work_.find(turn.name);
     const bool is_in_use = work != work_.end() && (work->second.job || work->second.view.is_kept());
-    if (is_in_use || behind_.contains(turn.name) || known.tag != (*packed)->tag)
+    if (is_in_use || behind_.contains(turn.name) || known.tag != (*packed)->tag ||
+        !close_former_names(turn.name))
         return comparison_.postpone(still_changes(turn.name));
     FileView& view = compared_views_.emplace_back(api_, layout_.path_of(turn.name));
     const auto compare = [this, turn, &view, pack, file = **packed, place = known.place] {
@@ -385,8 +386,44 @@ void Packer::keep_doubts(const std::map<std::string, std::string>& new_names) {
     unrecorded_ = listed && write_names(layout_.differing(), after) ? NameSet() : after;
 }
 
-// A look at a file's new name would drop the locks of a connection by its old name. A second name
-// gets no look.
+// The name no longer means the file of its view. A slow close goes on beside the rounds.
+void Packer::give_up_name(const std::string& name) {
+    const FileView& view = touch(name).view;
+    const int64_t identity = view.place().stamp.identity();
+    if (view.is_kept() || view.is_slow_to_close()) closing_[name] = identity;
+    start_over(name);
+    continue_closing(name, identity);
+}
+
+bool Packer::still_closes(const std::string& name, int64_t identity) const {
+    const auto work = work_.find(name);
+    if (work == work_.end() || work->second.job) return false;
+    const FileView& view = work->second.view;
+    return view.place().stamp.identity() == identity && (view.needs_close() || view.recovers());
+}
+
+// Programs may open the renamed file, which lacks the commits of its former WAL. So this close
+// waits neither for its turn in a queue nor for a free thread. False: it has ended.
+bool Packer::continue_closing(const std::string& name, int64_t identity) {
+    if (!still_closes(name, identity)) return false;
+    FileView& view = work_.at(name).view;
+    if (!view.writes_back() && !view.recovers()) view.begin_close();
+    return true;
+}
+
+// Call this before a look at a file. That look would drop the locks of a view by a former name, and
+// miss the commits that this view has yet to write back. False: such a view is still closing.
+bool Packer::close_former_names(const std::string& name) {
+    if (closing_.empty()) return true;
+    const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
+    return !stamp || std::ranges::all_of(closing_, [&](const auto& one) {
+        return one.first == name || !still_closes(one.first, stamp->identity()) ||
+               try_close(work_.at(one.first).view);
+    });
+}
+
+// The pack may lack such a file, so that find_renames() does not know its former name. A second
+// name gets no look.
 void Packer::close_renamed_connections(const std::map<std::string, FileStamp>& strangers) {
     for (const auto& active : active_) {
         const std::string* name = active.first;
@@ -395,9 +432,8 @@ void Packer::close_renamed_connections(const std::map<std::string, FileStamp>& s
             return one.second.identity() == work->view.place().stamp.identity() &&
                    one.first != *name && ledger_.refuse_if_served(one.first);
         };
-        if (!work->view.is_kept() || std::ranges::none_of(strangers, is_new_name)) continue;
-        start_over(*name);
-        work->view.close();
+        if (work->view.is_kept() && std::ranges::any_of(strangers, is_new_name))
+            give_up_name(*name);
     }
 }
 
@@ -454,10 +490,8 @@ Status Packer::find_renames() {
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {
         const auto& [to, file, known] = rename;
-        for (const std::string& name : {from, to}) {
-            start_over(name);
-            work_.at(name).view.close();
-        }
+        give_up_name(from);
+        give_up_name(to);
         TANIST_TRY(pack_->rename(file, from, to));
         ledger_.set(to, known);
         control_->group.renamed.fetch_add(1);
