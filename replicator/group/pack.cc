@@ -402,9 +402,11 @@ Result<int64_t> Pack::last_change() { return integer("SELECT max(number) FROM ch
 Result<std::vector<Pack::Change>> Pack::changes_after(int64_t number) {
     std::vector<Change> changes;
     TANIST_TRY(sql_.run(
-        "SELECT number, name, old_name, old_tag FROM changes WHERE number > ? ORDER BY number",
+        "SELECT number, name, old_name, old_tag, length(pages) / 4 FROM changes WHERE number > ? "
+        "ORDER BY number",
         {number}, [&](const SqlRow& row) {
-            changes.push_back({row.integer(0), row.text(1), row.text(2), row.integer(3) != 0});
+            changes.push_back({row.integer(0), row.text(1), row.text(2), row.integer(3) != 0,
+                               std::cmp_less_equal(row.integer(4), kSmallChangePages)});
         }));
     for (const Change& change : changes) {
         TANIST_TRY(check_name(change.name));

@@ -69,7 +69,10 @@ class Pack {
         std::string name;
         std::string old_name;      // "": it was not renamed
         bool lists_pages = false;  // false: the file is new, renamed, deleted, or changed vastly
+        bool is_small = true;
     };
+    // On both nodes, a change of more pages waits in a queue of its own.
+    static constexpr size_t kSmallChangePages = 16;
 
     static Status create(const SqliteApi& api, const std::string& path);
     static Result<std::unique_ptr<Pack>> open(const SqliteApi& api, const std::string& path);

@@ -79,7 +79,7 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool rec
     }
     for (const auto& [name, behind] : behind_) {
         shown = std::min(shown, behind.shown);
-        const bool stays = behind.gives_way() || behind.waits_for_readers ||
+        const bool stays = behind.queue() != Queue::commits || behind.waits_for_readers ||
                            behind.failing_since.ns != 0 || !may_begin(name);
         if (stays && late.names.size() < LateFiles::kNamesMax)
             late.names.push_back(LateFiles::hash_of(name));
@@ -253,7 +253,7 @@ Status Unpacker::begin_to_follow() {
     end_long_work(Wait::yes);
     const uint64_t bytes_max = std::exchange(bytes_max_, UINT64_MAX);
     for (const std::string& name : NameSet(backlog_)) {
-        if (path_exists(layout_.path_of(name))) TANIST_TRY(update({name}, {}));
+        if (path_exists(layout_.path_of(name))) TANIST_TRY(update({name}, Queue::rest, {}));
     }
     bytes_max_ = bytes_max;
     TANIST_TRY(save_doubts());
@@ -277,19 +277,20 @@ Status Unpacker::save_doubts() {
 Status Unpacker::update_files() {
     // A connection makes later commits cheap, but is slow to open. So a round opens only one.
     open_most_ = std::min(open_.size() + 1, open_max_);
-    for (const bool gives_way : {false, true}) TANIST_TRY(update_queue(gives_way));
+    for (const Queue queue : {Queue::commits, Queue::costly, Queue::rest})
+        TANIST_TRY(update_queue(queue));
     TANIST_TRY(check_backlog());
     return does_all() ? ok_status() : compare_pages();
 }
 
 // In the order of their turns. Only a few files can get a thread, so the other long ones stay out.
-std::vector<std::string> Unpacker::find_due(bool gives_way) const {
+std::vector<std::string> Unpacker::find_due(Queue queue) const {
     const Instant now = boot_now();
     using Entry = const decltype(behind_)::value_type*;
     std::vector<Entry> due, for_threads;
     for (const auto& entry : behind_) {
         const auto& [name, behind] = entry;
-        if (behind.due <= now && behind.gives_way() == gives_way && may_begin(name))
+        if (behind.due <= now && behind.queue() == queue && may_begin(name))
             (behind.is_long && !does_all() ? for_threads : due).push_back(&entry);
     }
     std::vector<std::string> names;
@@ -310,12 +311,13 @@ std::vector<std::string> Unpacker::find_due(bool gives_way) const {
     return names;
 }
 
-Status Unpacker::update_queue(bool gives_way) {
+Status Unpacker::update_queue(Queue queue) {
     // The log may have commits, too. They would wait for this queue once for each MiB before them.
+    const bool gives_way = queue != Queue::commits;
     const Nanos longest = gives_way && records_wait_ ? kGivingWayLongest : kUnpackLongest;
     const Instant until = does_all() ? Instant{INT64_MAX} : boot_now() + longest;
     std::vector<std::string> batch;
-    for (std::string& name : find_due(gives_way)) {
+    for (std::string& name : find_due(queue)) {
         if (!may_begin(name)) continue;
         Behind& behind = behind_.at(name);
         // Without a free thread the file's commits go on, and its WAL grows.
@@ -329,10 +331,10 @@ Status Unpacker::update_queue(bool gives_way) {
             batch.push_back(std::move(name));
         }
         if (batch.size() < kTasksAtOnce) continue;
-        TANIST_TRY(update(std::exchange(batch, {}), until));
+        TANIST_TRY(update(std::exchange(batch, {}), queue, until));
         if (boot_now() > until) break;
     }
-    return update(batch, until);
+    return update(batch, queue, until);
 }
 
 // Names return to the backlog with each write and each scan. They wait for the next pass, and a
@@ -354,7 +356,7 @@ Status Unpacker::check_backlog() {
             if (waits) take_from_backlog(name);
             return waits;
         });
-        TANIST_TRY(update(batch, until));
+        TANIST_TRY(update(batch, Queue::rest, until));
     }
 }
 
@@ -393,7 +395,9 @@ Status Unpacker::find_changes() {
         if (change.number - 1 != last_change_) return scan(false);
         last_change_ = change.number;
         if (!change.old_name.empty()) rename(change);
-        touch(change.name).has_commits |= change.lists_pages;
+        Behind& behind = touch(change.name);
+        behind.has_commits |= change.lists_pages;
+        behind.is_costly |= !change.is_small;
     }
     for (const DirectoryWatch::Change& change : local) {
         if (check_name(change.name)) next_backlog_.insert(change.name);

@@ -44,9 +44,14 @@ class Unpacker {
     Status hand_over();
 
   private:
+    // Each queue has its own time in a round, so thousands of files in one hold up no other.
+    enum class Queue { commits, costly, rest };
+
     struct Behind {
-        // Such files have their own time in a round, so thousands of them hold up no commit.
-        bool gives_way() const { return is_long || !has_commits; }
+        Queue queue() const {
+            if (is_long || !has_commits) return Queue::rest;
+            return is_costly ? Queue::costly : Queue::commits;
+        }
         Lsn shown;
         Instant due;
         Instant failing_since;  // zero: it has not failed
@@ -55,6 +60,7 @@ class Unpacker {
         bool has_thread = false;   // the file and its FileCopy belong to a LongWork
         bool is_touched = false;   // since that work began
         bool has_commits = false;  // false: the file is only new, renamed, deleted or suspected
+        bool is_costly = false;    // a commit has many pages, or the file must be compared first
     };
     struct Open {
         std::shared_ptr<FileCopy> copy;
@@ -90,8 +96,8 @@ class Unpacker {
     Status restore_own_files() const;
     Status save_doubts();
     Status update_files();
-    std::vector<std::string> find_due(bool gives_way) const;
-    Status update_queue(bool gives_way);
+    std::vector<std::string> find_due(Queue queue) const;
+    Status update_queue(Queue queue);
     Status check_backlog();
     Status compare_pages();
     void save_differing();
@@ -114,8 +120,8 @@ class Unpacker {
     void report_long_work();
     void end_long_work(Wait wait);
     std::shared_ptr<FileCopy> copy_of(const std::string& name);
-    Status update(const std::vector<std::string>& names, Instant until);
-    Task update_task(const std::string& name, size_t open_files);
+    Status update(const std::vector<std::string>& names, Queue queue, Instant until);
+    Task update_task(const std::string& name, Queue queue, size_t open_files);
     void updated(const std::string& name, std::shared_ptr<FileCopy> copy,
                  const Result<bool>& outcome);
     std::vector<std::string> batch_from(const std::string& name);

@@ -176,23 +176,26 @@ std::shared_ptr<FileCopy> Unpacker::copy_of(const std::string& name) {
     return std::make_shared<FileCopy>(api_, layout_, name, ledger_.get(name), is_doubted(name));
 }
 
-Status Unpacker::update(const std::vector<std::string>& names, Instant until) {
+Status Unpacker::update(const std::vector<std::string>& names, Queue queue, Instant until) {
     std::vector<Task> tasks;
     size_t open_at_most = open_.size();
     for (const std::string& name : names)
-        tasks.push_back(update_task(name, open_.contains(name) ? open_.size() : ++open_at_most));
+        tasks.push_back(
+            update_task(name, queue, open_.contains(name) ? open_.size() : ++open_at_most));
     return renew_pack(!run(std::move(tasks), until));
 }
 
 // `open_files` includes this one.
-Unpacker::Task Unpacker::update_task(const std::string& name, size_t open_files) {
+Unpacker::Task Unpacker::update_task(const std::string& name, Queue queue, size_t open_files) {
     std::shared_ptr<FileCopy> copy = copy_of(name);
     const Nanos unchanged_for(file_clock_ns() - copy->known().place.stamp.changed_ns);
     if (open_files > open_most_ || unchanged_for > kBusyWithin) copy->avoid_connection();
     return {{name},
-            [this, name, copy, pack = pack_, bytes_max = bytes_max_, for_readers = for_readers_,
-             closes = open_files > open_max_]() -> Worker::Then {
+            [this, name, queue, copy, pack = pack_, bytes_max = bytes_max_,
+             for_readers = for_readers_, closes = open_files > open_max_]() -> Worker::Then {
                 if (pack->failed()) return [] {};
+                if (queue == Queue::commits && copy->needs_comparison())
+                    return [this, name] { touch(name).is_costly = true; };
                 if (bytes_max != UINT64_MAX && copy->waits_for_readers(for_readers, bytes_max)) {
                     return [this, name] {
                         take_from_backlog(name);
