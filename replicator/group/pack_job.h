@@ -71,6 +71,7 @@ class PackJob {
     bool has_former_wal() const { return is_other_ && differs_beneath_wal_; }
     // The pack lacks the state that the ledger names, as after a failed commit of the pack.
     bool is_repeated() const { return is_repeated_; }
+    bool is_small() const { return suspects_.size() <= Pack::kSmallChangePages; }
     bool is_long() const;  // more than one step is left
     // A lower bound. If the job compares all pages, only the differences so far count.
     uint64_t unpacked_bytes(const FileView& view) const {
@@ -82,6 +83,9 @@ class PackJob {
     bool has_changed() const { return !changed_.empty(); }
     // A mark changes only page 1.
     bool has_changed_data() const { return has_changed() && changed_.back() != 1; }
+    bool has_small_change() const {
+        return has_changed_data() && changed_.size() <= Pack::kSmallChangePages;
+    }
     // Whether it compares each page of a file that has one of these lives.
     bool reads_all_of(const std::set<int64_t>& lives) const {
         return lives.contains(file_.life) && suspects_.size() >= file_.pages;

@@ -30,13 +30,13 @@ def frozen(lab, node):
     lab.nodes[node].send_signal(signal.SIGCONT)
 
 
-def keep_busy(lab, paths):
+def keep_busy(lab, paths, sql='UPDATE t SET v = v + 1'):
     writer = lab.spawn([sys.executable, '-c', f"""if 1:
         import sqlite3
         dbs = [sqlite3.connect(path).executescript('PRAGMA synchronous=OFF; INSERT INTO t VALUES(0)') for path in {paths}]
         print(flush=True)
         while True:
-            [db.executescript('UPDATE t SET v = v + 1') for db in dbs]"""], 'writer.log', stdout=subprocess.PIPE)
+            [db.executescript('{sql}') for db in dbs]"""], 'writer.log', stdout=subprocess.PIPE)
     assert writer.stdout.readline()
 
 
@@ -70,6 +70,72 @@ def a_waiting_commit_is_packed_before_the_commits_of_a_crowd(lab):
         assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
     become_equal('a', 'b')
     assert changes_after('x.db') > 250
+
+
+def change_each(paths, sql='INSERT INTO ballast VALUES(randomblob(100000))'):
+    [run(path, 'PRAGMA synchronous=OFF;' + sql) for path in paths]
+
+
+@case
+def a_small_commit_is_packed_before_the_large_commits_of_a_crowd(lab):
+    paths = crowd('a', 100)  # inotify has room for their events
+    create('a/x.db'), lab.cluster()
+    with frozen(lab, 'a'):
+        change_each(paths), insert(kept_open := stock('a/x.db').thing, 1)
+    become_equal('a', 'b')
+    assert changes_after('x.db') > 50
+
+
+@case
+def the_large_commits_of_a_crowd_leave_no_queue_on_a_narrow_link(lab):
+    paths = crowd('a', 200)
+    narrow_group(lab, 'async'), insert(kept_open := stock('a/s.db').thing, 1), shows('b/s.db', 1)
+    change_each(paths), insert(kept_open, 2), shows('b/s.db', 1, 2)
+    assert logged(lab, 'b') < 15
+
+
+@case
+def a_new_file_passes_endless_large_commits_on_a_narrow_link(lab):
+    paths = crowd('a', 4, 600000)
+    narrow_group(lab, rate=8e6), keep_busy(lab, paths, 'UPDATE ballast SET b = randomblob(600000)')
+    eventually(lambda: logged(lab, 'b') > 5), create('a/new.db', 1), shows('b/new.db', 1)
+
+
+def hold_commits(lab, paths, *sql):
+    """The held replica stores the commits of the crowd, and then one to x.db."""
+    create('a/x.db'), lab.cluster(), lab.must('hold', 'b'), change_each(paths, *sql), lab.streams('a', 0), insert(lab.waiting('a/x.db'), 1)
+
+
+def is_applied_before_crowd(lab, paths):
+    lab.must('hold', 'b', '--release'), shows('b/x.db', 1)
+    with frozen(lab, 'b'):
+        written = [path for path in paths if os.path.exists(f'b{path[1:]}-wal') or os.path.getsize('b' + path[1:]) == os.path.getsize(path)]
+    assert len(written) < len(paths) * 3 / 4
+    lab.streams('a')
+    assert all(digest(path) == digest('b' + path[1:]) for path in paths[::20])
+
+
+@case
+def a_replica_applies_a_small_commit_before_the_large_commits_of_a_crowd(lab):
+    hold_commits(lab, paths := crowd('a', 1000)), is_applied_before_crowd(lab, paths)
+
+
+@case
+def a_replica_applies_a_commit_before_it_compares_a_crowd_that_has_commits(lab):
+    hold_commits(lab, paths := crowd('a', 300, 900000), 'INSERT INTO t VALUES(randomblob(5000))')
+    with frozen(lab, 'b'):
+        [os.utime('b' + path[1:]) for path in paths]
+    is_applied_before_crowd(lab, paths)
+
+
+@case
+def a_commit_is_packed_before_the_wals_of_a_killed_crowd_are_recovered(lab):
+    paths = crowd('a', 100)
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        create('a/x.db'), lab.cluster(), keep_busy(lab, paths), (db := stock('a/x.db').thing), os.symlink('a/*[0-9].db', 'slow')
+    lab.processes[-1].kill(), eventually(lambda: len(glob.glob('a/*-wal')) < 98), insert(db, 1), shows('b/x.db', 1)
+    assert len(glob.glob('a/*-wal')) > 50
+    os.remove('slow'), eventually(lambda: glob.glob('a/*-wal') == ['a/x.db-wal']), become_equal('a', 'b')
 
 
 @case

@@ -33,8 +33,8 @@ def a_long_comparison_holds_up_no_last_close(lab):
     assert report.result()['replicas'][0]['compared'] and values('copy') == list(range(40))
 
 
-def narrow_group(lab, ack='durable:1', rate=2e6):
-    create('a/s.db'), lab.cluster(ack=ack), lab.kill('a'), relay(lab, 'b', bytes_a_second=rate), lab.start('a'), lab.streams('a')
+def narrow_group(lab, ack='durable:1', rate=2e6, **settings):
+    create('a/s.db'), lab.cluster(ack=ack, **settings), lab.kill('a'), relay(lab, 'b', bytes_a_second=rate), lab.start('a'), lab.streams('a')
 
 
 def logged(lab, node):
@@ -93,6 +93,21 @@ def a_long_commit_crosses_a_link_that_keeps_breaking(lab):
     create(A), set_up(lab), lab.kill('a'), relay(lab, 'b', breaks_after=6e6), start(lab, 'a')
     insert(lab.waiting(A, 'applied:1'), 1), (db := lab.connect(A)).execute('INSERT INTO ballast VALUES(randomblob(9000000))')
     insert(db, 2), shows(B, 1, 2)
+
+
+@case
+def a_long_transfer_waits_for_the_link_after_an_asynchronous_commit_of_another_database(lab):
+    narrow_group(lab, 'async', rate=1e6), insert(kept_open := stock('a/s.db').thing, 1), shows('b/s.db', 1)
+    create('large', megabytes=30), os.rename('large', A), eventually(lambda: logged(lab, 'b') > 3)
+    assert logged(lab, 'a') - logged(lab, 'b') < 5
+
+
+@case
+def a_long_transfer_reaches_the_archive_beside_asynchronous_commits_on_a_narrow_link(lab):
+    narrow_group(lab, 'async', rate=1e5, archive=lab.folder + '/archive'), create('large', megabytes=20), os.rename('large', A)
+    db = stock('a/s.db').thing
+    eventually(lambda: insert(db, 1) or lab.databases('a')['count'] == 2)
+    assert logged(lab, 'b') < 8
 
 
 @case

@@ -53,7 +53,8 @@ if(TARGET manual)
            hanging_read_of_a_wal earlier_wal_that_comes_back copied_into_a_new_archive
            close_of_a_moved_one keeps_no_commit_out fails_late_keeps_the_rule
            counts_on_no_replica_without idle_connection_loses_no not_archived_yet_gives
-           killed_import list_no_other_one move_is_no_commit)
+           killed_import list_no_other_one move_is_no_commit large_commits_of_a_crowd
+           killed_crowd joins_a_late_crowd)
   set_tests_properties(group_basics PROPERTIES LABELS example TIMEOUT 900)
   foreach(framework django express rails)
     example_test(script web ${framework})

@@ -21,6 +21,8 @@ constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kBulkShortest = 1ms;
 constexpr Nanos kExtendsUntil = 40ms;  // after a round's start
+constexpr Nanos kCommitIsRecentFor = 10s;
+constexpr Nanos kArchivePatience = 2s;
 constexpr Nanos kRestForEach = 1ms;
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kBetweenRoomChecks = 200ms;
@@ -64,6 +66,7 @@ Packer::~Packer() {
         for (auto& [name, work] : work_) static_cast<void>(set_mark(name, work.view, true));
     } else if (!draining_ && leads_.load()) {
         listen();
+        long_steps_.hurry(boot_now());
         round();
     }
     control_->group.writers_wait.store(0);
@@ -179,9 +182,9 @@ Nanos Packer::until_due() const {
     if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
     if (folded_) due = std::min(due, round_at_ + kBetweenFolds);
     if (!untidy_.empty()) due = std::min(due, std::max(long_step_due, tidy_due_));
-    const bool bulk_waits = !long_steps_.batch_has_room(now);
+    const bool batch_is_full = !long_steps_.batch_has_room(now);
     for (const auto& [name, work] : active_) {
-        const bool is_paced = work->job || (bulk_waits && work->queue() == Queue::bulk);
+        const bool is_paced = work->job || (batch_is_full && gives_way(work->queue()));
         due = std::min(due, is_paced ? std::max(long_step_due, work->due) : work->due);
     }
     return std::max(due, not_before_) - now;
@@ -371,11 +374,11 @@ Status Packer::pack_what_is_due() {
     TANIST_TRY(find_renames());
     TANIST_TRY(take_backlog());
     std::map<Queue, DueFiles> due = find_due();
-    for (const Queue queue : {Queue::awaited, Queue::commits, Queue::bulk})
-        TANIST_TRY(take_short_steps(queue, due[queue]));
+    for (const Queue queue : queue_order_) TANIST_TRY(take_short_steps(queue, due[queue]));
     // Every commit queues behind the long jobs' pages, so a round takes only one step of those.
     const bool has_room = long_steps_.has_room(boot_now());
     bool stepped = has_room && long_steps_.end_full_batch();
+    if (stepped) std::swap(queue_order_[2], queue_order_[3]);  // either could fill every batch
     if (has_room && !due[Queue::long_job].empty()) {
         TANIST_TRY(take_long_step(due[Queue::long_job]));
         stepped = true;
@@ -427,17 +430,17 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
 Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
     const bool has_only_commits = queue == Queue::commits && files.size() == round_files_;
     const Instant began = boot_now();
-    // The answers follow the round. So while a program waits, bulk work only doubles that round.
+    // The answers follow the round. So while a program waits, such a queue only doubles that round.
     Instant end =
-        began + (queue == Queue::bulk ? std::clamp(began - round_at_, kBulkShortest, kQueueLongest)
-                                      : kQueueLongest);
+        began + (gives_way(queue) ? std::clamp(began - round_at_, kBulkShortest, kQueueLongest)
+                                  : kQueueLongest);
     int64_t owed =
         queue == Queue::awaited ? std::min<size_t>(files.size(), ControlGroup::kAnswers) / 2 : 0;
     for (const auto& [since, name] : files) {
-        if (queue == Queue::bulk && !long_steps_.batch_has_room(boot_now())) break;
+        if (gives_way(queue) && !long_steps_.batch_has_room(boot_now())) break;
         TANIST_TRY(advance_or_retry(*name));
         if (--owed > 0 || boot_now() <= end) continue;
-        if (queue == Queue::bulk && boot_now() - began < kQueueLongest && !is_asked()) {
+        if (gives_way(queue) && boot_now() - began < kQueueLongest && !is_asked()) {
             end = boot_now() + kBulkShortest;
             continue;
         }
@@ -508,8 +511,20 @@ bool Packer::commits_wait() const {
     return policy_of_node(control_).rule.waits() || !rules_in_force(control_, boot_now()).empty();
 }
 
+// True: more small commits are likely, and would queue behind large changes on the link. An archive
+// needs those changes, too, and no replica may keep them from it for long.
+bool Packer::has_recent_commits() const {
+    const Instant now = boot_now();
+    if (!small_commit_at_ || now - *small_commit_at_ >= kCommitIsRecentFor) return false;
+    const Instant oldest{control_->group.pending_since_ns.load()};
+    const bool archive_waits =
+        oldest.ns != 0 && now - oldest > kArchivePatience &&
+        (control_.archive(ArchiveKind::store) || control_.archive(ArchiveKind::command));
+    return !archive_waits && has_streaming_replica();
+}
+
 // A slow job keeps its file's commits from the archive, and lets its WAL grow. So jobs wait for the
-// link only while commits do. An interrupted job hurries, because a slow one might never end.
+// link only while commits need it. An interrupted job hurries, because a slow one might never end.
 void Packer::pace_long_steps() {
     const Instant now = boot_now();
     long_steps_.set_streaming(has_streaming_replica(), now);
@@ -522,7 +537,8 @@ void Packer::pace_long_steps() {
     };
     const bool is_degraded = control_->confirmations == 1;  // the voters ask for none
     const bool waits = is_degraded ? !rules_in_force(control_, now).empty() : commits_wait();
-    if (!waits || std::ranges::any_of(active_, is_urgent)) long_steps_.hurry(now);
+    if ((!waits && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
+        long_steps_.hurry(now);
 }
 
 bool Packer::has_streaming_replica() const {

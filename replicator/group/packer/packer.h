@@ -10,6 +10,7 @@
 // that was renamed. Any other thread may call the public functions.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <list>
@@ -80,7 +81,11 @@ class Packer {
         commits,   // SQLite has written a known file
         long_job,  // takes several steps
         bulk,      // the file is new, replaced, renamed, deleted, or only suspected
+        costly,    // a commit of many pages, or the recovery of what a killed program left
     };
+
+    // Such a queue gets little time while a program waits, and goes at the pace of the link.
+    static bool gives_way(Queue queue) { return queue == Queue::costly || queue == Queue::bulk; }
 
     // A file that has changed, or to which the packer has a connection.
     struct Work {
@@ -88,7 +93,10 @@ class Packer {
         bool is_awaited() const { return !covered.empty() || !asked.empty(); }
         Queue queue() const {
             if (job) return Queue::long_job;
-            return is_awaited() ? Queue::awaited : has_commits ? Queue::commits : Queue::bulk;
+            if (is_awaited()) return Queue::awaited;
+            if (view.is_left_over() && changed_at <= view.place().seen) return Queue::costly;
+            if (has_commits && has_many_pages) return Queue::costly;
+            return has_commits ? Queue::commits : Queue::bulk;
         }
         FileView view;
         std::optional<PackJob> job;
@@ -97,6 +105,7 @@ class Packer {
         Instant due;
         bool changed = false;         // since the last look
         bool has_commits = false;     // only chooses the queue, and the limit of jobs
+        bool has_many_pages = false;  // at the last look, which has left them to a later round
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
@@ -155,6 +164,8 @@ class Packer {
     bool may_tidy();
     Status tidy();
     bool commits_wait() const;
+    bool has_recent_commits() const;
+    bool commits_need_link() const { return commits_wait() || has_recent_commits(); }
     void pace_long_steps();
     bool has_streaming_replica() const;
     void answer();
@@ -205,6 +216,8 @@ class Packer {
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);
     Status finish_job(const std::string& name, Work& work);
+    bool should_give_way(const PackJob& job, const Work& work) const;
+    void record_for_pacing(const PackJob& job, const Work& work);
     void drop_job(Work& work);
     const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
@@ -257,6 +270,7 @@ class Packer {
     Instant tidy_due_;               // room was short
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;
+    std::optional<Instant> small_commit_at_;  // the last one that was packed
     size_t round_files_ = 0;
     Instant examined_until_;  // each change from before then has had a step, or its file has a job
     NameSet unfinished_;      // new files that were partly packed when this round began
@@ -269,6 +283,7 @@ class Packer {
     Instant not_before_;                     // the pack has failed
     std::optional<Instant> unmarked_since_;  // each round behind the closed gate has failed
     StepWindow long_steps_;
+    std::array<Queue, 4> queue_order_{Queue::awaited, Queue::commits, Queue::costly, Queue::bulk};
     bool awaited_goes_first_ = true;  // alternates with each long step
     size_t jobs_ = 0;
     size_t in_background_ = 0;

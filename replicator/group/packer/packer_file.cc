@@ -26,6 +26,7 @@ constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kSavePoll = 10ms;
 constexpr Nanos kReadPatience = 10ms;  // of one step
 constexpr uint64_t kSpareBytesMax = 256u << 20;
+constexpr uint64_t kGivingWayBytesMax = 64u << 20;
 constexpr int kBrokenReadsMax = 3;
 constexpr size_t kLongJobsMax = 32, kLongJobsForCommits = 48, kLongJobsForAwaited = 64;
 constexpr size_t kOverdueReadsMax = 8;  // each has a thread; then the packer waits for the disk
@@ -282,6 +283,16 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     return true;
 }
 
+// Only a look tells the size of a commit. True: the commit moves to Queue::costly.
+bool Packer::should_give_way(const PackJob& job, const Work& work) const {
+    if (work.queue() != Queue::commits || job.is_small() || job.is_long()) return false;
+    // The WAL may end meanwhile, and the whole file must then be compared.
+    if (work.view.bytes() > kGivingWayBytesMax) return false;
+    const bool is_urgent =
+        draining_ || stopping_.load() || work.view.is_kept() || work.failing_since.ns != 0;
+    return !is_urgent && (round_files_ > 1 || commits_need_link());
+}
+
 Status Packer::begin_job(const std::string& name, Work& work) {
     FileView& view = work.view;
     const KnownFile known = ledger_.get(name);
@@ -301,9 +312,20 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         work.due = waits ? work.changed_at + kAbsentFor : boot_now();
         return ok_status();
     }
-    // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
-    if (job->is_long() && view.check())
-        work.suspects = {job->file().tag, view.place(), job->suspects()};
+    const bool gives_way = should_give_way(*job, work);
+    if (job->is_long() || gives_way) {
+        // A checkpoint and a new WAL follow a large change. That WAL no longer names its pages.
+        if (view.check()) work.suspects = {job->file().tag, view.place(), job->suspects()};
+        // A poll may have found this commit, and the job may not begin now.
+        if (work.pending_since.ns == 0)
+            work.reported_since = work.pending_since = view.place().seen;
+        work.changed = true;
+    }
+    if (gives_way) {
+        work.has_many_pages = true;
+        try_close(view);
+        return ok_status();
+    }
     if (job->is_long() && view.writes_back()) return wait_for_write_back(name, work);
     const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
@@ -360,8 +382,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         // `seen`.
         check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
-    if (job.steps() == 1 && work.queue() == Queue::bulk && commits_wait())
-        long_steps_.add_to_batch(job.image_bytes());
+    record_for_pacing(job, work);
+    work.has_many_pages = false;
     view.unpin();
     work.suspects = {};
     if (job.has_changed()) {
@@ -401,6 +423,13 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         erase_work(name);
     }
     return ok_status();
+}
+
+// Requires: `work` is still in the queue that gave the job its turn.
+void Packer::record_for_pacing(const PackJob& job, const Work& work) {
+    if (job.steps() == 1 && gives_way(work.queue()) && commits_need_link())
+        long_steps_.add_to_batch(job.image_bytes());
+    if (work.has_commits && job.has_small_change()) small_commit_at_ = boot_now();
 }
 
 void Packer::drop_job(Work& work) {
@@ -516,6 +545,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
     work.waits_since = {};
+    work.has_many_pages = false;
     // A file that never was a database has no commits at risk.
     if (error.code == Errc::invalid && ledger_.get(name).tag == 0)
         work.reported_since = work.pending_since = {};

@@ -61,6 +61,7 @@ Status Packer::may_drain() {
     if (!leads_.load() || refuse_unpacked_commits()) return ok_status();
     scan_due_ = {};
     for (auto& [name, work] : work_) touch(name);
+    long_steps_.hurry(boot_now());
     round();
     return refuse_unpacked_commits();
 }
