@@ -531,12 +531,14 @@ void Packer::pace_long_steps() {
     long_steps_.confirmed(control_.acks().durable_somewhere(),
                           Nanos(control_->group.round_trip_ns.load()), now);
     if (long_steps_.has_room(now)) return;
-    const auto is_urgent = [](const auto& one) {
-        const Work& work = *one.second;
-        return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
-    };
     const bool is_degraded = control_->confirmations == 1;  // the voters ask for none
     const bool waits = is_degraded ? !rules_in_force(control_, now).empty() : commits_wait();
+    const auto is_urgent = [waits](const auto& one) {
+        const Work& work = *one.second;
+        if (!work.job) return false;
+        if (!waits && work.is_awaited()) return true;  // that program waits only for the packer
+        return work.broken_reads > 0 && (!work.job->is_new() || work.releases);
+    };
     if ((!waits && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
         long_steps_.hurry(now);
 }
