@@ -443,16 +443,13 @@ def a_primary_saves_a_database_that_has_changed_without_a_write(lab):
 
 @case
 def small_changes_are_patches_until_a_scan(lab):
-    os.mkdir('a/t')
     create('a/x.db', "'secret'")
-    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 't/*.db')
     lab.cluster()
     lab.waiting('a/x.db', 'applied:1').executescript('PRAGMA secure_delete=ON; UPDATE t SET v = 1')
     with stock('b/.group') as pack:
         has_secret = lambda: b'secret' in b''.join(image for image, in pack.execute('SELECT image FROM pages'))
         assert has_secret() and values('b/x.db') == [1]
-        shutil.rmtree('a/t')  # now the packer scans each second
-        eventually(lambda: not has_secret())
+        eventually(lambda: not has_secret(), seconds=60 + PATIENCE)  # the packer scans once a minute
     assert lab.must('verify', 'b')['files']['differing'] == {}
 
 
