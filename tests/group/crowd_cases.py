@@ -91,7 +91,7 @@ def the_large_commits_of_a_crowd_leave_no_queue_on_a_narrow_link(lab):
     paths = crowd('a', 200)
     narrow_group(lab, 'async'), insert(kept_open := stock('a/s.db').thing, 1), shows('b/s.db', 1)
     change_each(paths), insert(kept_open, 2), shows('b/s.db', 1, 2)
-    assert logged(lab, 'b') < 15
+    assert logged(lab, 'b') < 10
 
 
 @case

@@ -95,7 +95,7 @@ class Packer {
             if (job) return Queue::long_job;
             if (is_awaited()) return Queue::awaited;
             if (view.is_left_over() && changed_at <= view.place().seen) return Queue::costly;
-            if (has_commits && has_many_pages) return Queue::costly;
+            if (has_given_way && failing_since.ns == 0) return Queue::costly;
             return has_commits ? Queue::commits : Queue::bulk;
         }
         FileView view;
@@ -105,7 +105,7 @@ class Packer {
         Instant due;
         bool changed = false;         // since the last look
         bool has_commits = false;     // only chooses the queue, and the limit of jobs
-        bool has_many_pages = false;  // at the last look, which has left them to a later round
+        bool has_given_way = false;   // since the last finished job; a file does that only once
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
@@ -216,7 +216,7 @@ class Packer {
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);
     Status finish_job(const std::string& name, Work& work);
-    bool should_give_way(const PackJob& job, const Work& work) const;
+    bool should_give_way(const std::string& name, const Work& work, const PackJob& job) const;
     void record_for_pacing(const PackJob& job, const Work& work);
     void drop_job(Work& work);
     const std::string* find_unfinished_copy(const Work& deleted) const;

@@ -284,12 +284,12 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
 }
 
 // Only a look tells the size of a commit. True: the commit moves to Queue::costly.
-bool Packer::should_give_way(const PackJob& job, const Work& work) const {
+bool Packer::should_give_way(const std::string& name, const Work& work, const PackJob& job) const {
     if (work.queue() != Queue::commits || job.is_small() || job.is_long()) return false;
     // The WAL may end meanwhile, and the whole file must then be compared.
     if (work.view.bytes() > kGivingWayBytesMax) return false;
-    const bool is_urgent =
-        draining_ || stopping_.load() || work.view.is_kept() || work.failing_since.ns != 0;
+    const bool is_urgent = draining_ || stopping_.load() || work.view.is_kept() ||
+                           work.has_given_way || ledger_.problems().contains(name);
     return !is_urgent && (round_files_ > 1 || commits_need_link());
 }
 
@@ -312,7 +312,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         work.due = waits ? work.changed_at + kAbsentFor : boot_now();
         return ok_status();
     }
-    const bool gives_way = should_give_way(*job, work);
+    const bool gives_way = should_give_way(name, work, *job);
     if (job->is_long() || gives_way) {
         // A checkpoint and a new WAL follow a large change. That WAL no longer names its pages.
         if (view.check()) work.suspects = {job->file().tag, view.place(), job->suspects()};
@@ -322,7 +322,8 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         work.changed = true;
     }
     if (gives_way) {
-        work.has_many_pages = true;
+        work.has_given_way = true;
+        work.failing_since = {};  // an earlier look may have met the program's close
         try_close(view);
         return ok_status();
     }
@@ -383,7 +384,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
     record_for_pacing(job, work);
-    work.has_many_pages = false;
+    work.has_given_way = false;
     view.unpin();
     work.suspects = {};
     if (job.has_changed()) {
@@ -545,7 +546,6 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
     work.waits_since = {};
-    work.has_many_pages = false;
     // A file that never was a database has no commits at risk.
     if (error.code == Errc::invalid && ledger_.get(name).tag == 0)
         work.reported_since = work.pending_since = {};
