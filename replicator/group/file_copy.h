@@ -29,10 +29,10 @@ class FileCopy {
     // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
     const KnownFile& known() const { return known_; }
-    // True: update() cannot rely on known(), and may have to read the whole file.
+    // True: update() will likely read the whole file. Spares an open file the system calls.
     bool needs_comparison() const {
-        if (known_.tag == tag_of_earlier_boot(known_.tag)) return true;
-        return handle_ ? !is_untouched() : !is_unchanged(path_, known_.place);
+        return known_.tag == tag_of_earlier_boot(known_.tag) ||
+               (!handle_ && !is_unchanged(path_, known_.place));
     }
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
