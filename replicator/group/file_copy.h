@@ -29,7 +29,7 @@ class FileCopy {
     // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
     const KnownFile& known() const { return known_; }
-    // True: update() will likely read the whole file. Spares an open file the system calls.
+    // True: update() will likely read the whole file. An open file's stamp is not checked.
     bool needs_comparison() const {
         return known_.tag == tag_of_earlier_boot(known_.tag) ||
                (!handle_ && !is_unchanged(path_, known_.place));

@@ -67,6 +67,7 @@ class PackJob {
     bool is_new() const { return is_new_; }
     // The view is not known to continue the packed state.
     bool is_other() const { return is_other_; }
+    bool may_be_other() const { return is_other_ || is_touched_; }  // before the first step
     // The view mixes the packed state's WAL with the pages of another file.
     bool has_former_wal() const { return is_other_ && differs_beneath_wal_; }
     // The pack lacks the state that the ledger names, as after a failed commit of the pack.

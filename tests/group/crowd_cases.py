@@ -314,3 +314,15 @@ def a_slow_deletion_does_not_keep_the_name_of_the_one_before(lab):
     eventually(lambda: os.path.exists('hang.seen')), create('a/0.db', 7, megabytes=2), insert(lab.waiting('a/0.db'), 8)
     os.symlink('b/1.db', 'next'), os.rename('next', 'hang')
     shows('b/0.db', 7, 8)
+
+
+@case
+def a_file_beside_its_former_wal_is_locked_before_a_killed_crowd_is_recovered(lab):
+    paths = crowd('a', 100)
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        create('a/x.db'), lab.cluster(), keep_busy(lab, paths), (many := lab.processes[-1]), os.symlink('a/*[0-9].db', 'slow')
+    lab.program('a/x.db', "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(1)"), many.kill(), eventually(lambda: len(glob.glob('a/*-wal')) < 98)
+    with frozen(lab, 'a'):
+        lab.processes[-1].kill(), lab.processes[-1].wait(), create('new', 2), os.rename('new', 'a/x.db')
+    eventually(lambda: locks_on('a/x.db', lab.nodes['a'].pid))
+    assert len(glob.glob('a/*-wal')) > 50

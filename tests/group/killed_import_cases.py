@@ -219,4 +219,6 @@ def a_deletion_waits_for_a_killed_import_that_is_renamed_before_its_first_copy(l
         lab.cluster()
     os.symlink('a/big.db-shm*', 'slow'), os.rename('big.db-wal', 'a/big.db-wal'), os.rename('big.db', 'a/big.db'), hangs('slow')
     os.rename('a/big.db', 'a/big2.db'), os.remove('a/old.db'), os.remove('slow')
-    eventually(lambda: 'may be its copy' in str(lab.databases('a'))), os.remove('hang'), is_closed(lab), become_equal('a', 'b')
+    eventually(lambda: 'big2.db waits for a checkpoint' in str(lab.databases('a')))
+    assert lab.databases('a')['removed'] == 0 and 'remove that file' not in str(lab.databases('a'))
+    os.remove('hang'), is_closed(lab), become_equal('a', 'b')

@@ -100,12 +100,12 @@ class Packer {
         }
         FileView view;
         std::optional<PackJob> job;
-        Suspects suspects;      // of the last long job, until a job has ended
+        Suspects suspects;      // of the last large change, until a job has ended
         PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
         Instant due;
         bool changed = false;         // since the last look
-        bool has_commits = false;     // only chooses the queue, and the limit of jobs
-        bool has_given_way = false;   // since the last finished job; a file does that only once
+        bool has_commits = false;     // only chooses the queue, the pace and the limit of jobs
+        bool has_given_way = false;   // a file does that at most once for each finished job
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job

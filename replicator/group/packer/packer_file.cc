@@ -226,7 +226,14 @@ Status Packer::refresh(const std::string& name, Work& work) {
                                                       : held;  // nobody may write it
     }
     if (busy_for >= kConnectAfter && work.broken_reads >= kBrokenReadsMax) TANIST_TRY(view.keep());
-    if (!starves) return view.refresh();
+    if (!starves) {
+        const Status viewed = view.refresh();
+        // The next look may wait long in Queue::costly, so the lock cannot wait for it.
+        if (view.is_left_over() && work.failing_since.ns == 0 &&
+            TANIST_TRY(is_beside_former_wal(view.path(), ledger_.get(name).place)))
+            TANIST_TRY(refuse_former_wal(view, work.former_wal_lock));
+        return viewed;
+    }
     // A checkpoint refuses the pin. The WAL is followed meanwhile: see Work::suspects.
     const Status pinned = view.refresh_steadily();
     return !pinned && pinned.error().code == Errc::busy && view.is_open() ? view.refresh() : pinned;
@@ -286,8 +293,10 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
 // Only a look tells the size of a commit. True: the commit moves to Queue::costly.
 bool Packer::should_give_way(const std::string& name, const Work& work, const PackJob& job) const {
     if (work.queue() != Queue::commits || job.is_small() || job.is_long()) return false;
-    // The WAL may end meanwhile, and the whole file must then be compared.
-    if (work.view.bytes() > kGivingWayBytesMax) return false;
+    // The WAL may end meanwhile. The whole file must then be compared, and the signs of a copy
+    // beside that WAL are gone.
+    if (work.view.bytes() > kGivingWayBytesMax || job.may_be_other() || work.overwritten)
+        return false;
     const bool is_urgent = draining_ || stopping_.load() || work.view.is_kept() ||
                            work.has_given_way || ledger_.problems().contains(name);
     return !is_urgent && (round_files_ > 1 || commits_need_link());
@@ -317,8 +326,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         // A checkpoint and a new WAL follow a large change. That WAL no longer names its pages.
         if (view.check()) work.suspects = {job->file().tag, view.place(), job->suspects()};
         // A poll may have found this commit, and the job may not begin now.
-        if (work.pending_since.ns == 0)
-            work.reported_since = work.pending_since = view.place().seen;
+        if (work.pending_since.ns == 0) work.reported_since = work.pending_since = known.place.seen;
         work.changed = true;
     }
     if (gives_way) {
@@ -426,7 +434,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     return ok_status();
 }
 
-// Requires: `work` is still in the queue that gave the job its turn.
+// A file that was just recovered has left Queue::costly, so it fills no batch.
 void Packer::record_for_pacing(const PackJob& job, const Work& work) {
     if (job.steps() == 1 && gives_way(work.queue()) && commits_need_link())
         long_steps_.add_to_batch(job.image_bytes());
@@ -458,6 +466,7 @@ const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
 
 Status Packer::forget(const std::string& name, Work& work) {
     drop_job(work);
+    work.waits_since = {};
     if (work.absent_since.ns == 0) work.absent_since = work.changed_at;
     if (is_running(work.saving)) {  // its destructor would wait
         work.due = boot_now() + kSavePoll;
@@ -469,7 +478,9 @@ Status Packer::forget(const std::string& name, Work& work) {
             return corrupt(layout_.path_of(name) + " is empty; restore or remove it");
         if (watch_.patterns().match(name)) TANIST_TRY(check_directory(directory_part(name)));
         const std::string* copy = find_unfinished_copy(work);
-        if (copy != nullptr && ledger_.problems().contains(*copy)) {
+        // A file that only waits for a checkpoint needs no mending.
+        if (copy != nullptr && ledger_.problems().contains(*copy) &&
+            work_.at(*copy).waits_since.ns == 0) {
             return Error{Errc::busy, name + " is deleted, and stays on the replicas because " +
                                          *copy + " may be its copy; mend or remove that file"};
         }
