@@ -30,13 +30,13 @@ def frozen(lab, node):
     lab.nodes[node].send_signal(signal.SIGCONT)
 
 
-def keep_busy(lab, paths, sql='UPDATE t SET v = v + 1'):
+def keep_busy(lab, paths):
     writer = lab.spawn([sys.executable, '-c', f"""if 1:
         import sqlite3
         dbs = [sqlite3.connect(path).executescript('PRAGMA synchronous=OFF; INSERT INTO t VALUES(0)') for path in {paths}]
         print(flush=True)
         while True:
-            [db.executescript('{sql}') for db in dbs]"""], 'writer.log', stdout=subprocess.PIPE)
+            [db.executescript('UPDATE t SET v = v + 1') for db in dbs]"""], 'writer.log', stdout=subprocess.PIPE)
     assert writer.stdout.readline()
 
 
@@ -95,10 +95,10 @@ def the_large_commits_of_a_crowd_leave_no_queue_on_a_narrow_link(lab):
 
 
 @case
-def a_new_file_passes_endless_large_commits_on_a_narrow_link(lab):
-    paths = crowd('a', 4, 600000)
-    narrow_group(lab, rate=8e6), keep_busy(lab, paths, 'UPDATE ballast SET b = randomblob(600000)')
-    eventually(lambda: logged(lab, 'b') > 5), create('a/new.db', 1), shows('b/new.db', 1)
+def a_new_file_passes_a_crowd_of_large_commits_on_a_narrow_link(lab):
+    paths = crowd('a', 60)
+    narrow_group(lab), change_each(paths, 'INSERT INTO ballast VALUES(randomblob(600000))'), create('a/new.db', 1), shows('b/new.db', 1)
+    assert logged(lab, 'b') < 20
 
 
 def hold_commits(lab, paths, *sql):
