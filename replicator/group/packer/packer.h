@@ -105,7 +105,7 @@ class Packer {
         Instant due;
         bool changed = false;         // since the last look
         bool has_commits = false;     // only chooses the queue, the pace and the limit of jobs
-        bool has_given_way = false;   // a file does that at most once for each finished job
+        bool has_given_way = false;   // since the last finished job; see should_give_way()
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job

@@ -228,7 +228,7 @@ Status Packer::refresh(const std::string& name, Work& work) {
     if (busy_for >= kConnectAfter && work.broken_reads >= kBrokenReadsMax) TANIST_TRY(view.keep());
     if (!starves) {
         const Status viewed = view.refresh();
-        // The next look may wait long in Queue::costly, so the lock cannot wait for it.
+        // The next look may wait long in Queue::costly, so this look takes the lock.
         if (view.is_left_over() && work.failing_since.ns == 0 &&
             TANIST_TRY(is_beside_former_wal(view.path(), ledger_.get(name).place)))
             TANIST_TRY(refuse_former_wal(view, work.former_wal_lock));
