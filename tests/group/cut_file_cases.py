@@ -48,7 +48,7 @@ def a_dropped_pattern_stays_dropped(lab):
 def an_emptied_list_of_late_files_takes_no_confirmed_commit(lab):
     create(A, 1), lab.cluster(ack='durable:1')
     with lab.write_lock(B):
-        insert(lab.connect(A), 2), lab.fail_over(), eventually(lambda: os.path.exists('b/.group-tanist/behind')), lab.kill('b')
+        insert(lab.connect(A), 2), lab.fail_over(), eventually(lambda: not os.path.exists('b/.group-tanist/follows')), lab.kill('b')
     os.truncate('b/.group-tanist/behind', 0)
     assert 'behind is damaged' in lab.refusal('--db', 'b')
 
