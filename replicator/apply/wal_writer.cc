@@ -1,4 +1,5 @@
 #include "replicator/apply/wal_writer.h"
+#include "replicator/os/disk.h"
 
 #include <algorithm>
 #include <bit>

@@ -53,6 +53,7 @@ class Patterns {
     // Puts a mark into one of directories(), for refuse_hidden_group(). The group's own directory
     // needs none.
     Status mark(const Layout& group, const std::string& directory) const;
+    static std::string path_of_mark(const Layout& group, const std::string& directory);
 
     // The file with the patterns of a backup or a restore. They apply until others are written.
     static constexpr const char* kOfCopy = "/.group-patterns";

@@ -354,6 +354,10 @@ Status Patterns::mark(const Layout& group, const std::string& directory) const {
     return ok_status();
 }
 
+std::string Patterns::path_of_mark(const Layout& group, const std::string& directory) {
+    return group.path_of(directory) + kMark;
+}
+
 std::string Patterns::lines() const {
     std::string lines;
     for (const std::string& pattern : patterns_) lines += pattern + "\n";

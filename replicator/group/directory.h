@@ -53,6 +53,9 @@ bool is_locked_by_other_process(const File& file, ByteRange range);
 bool try_lock(const File& file, ByteRange range, LockKind kind);
 void unlock(const File& file, ByteRange range);
 
+// Returns when the file system of `path` is not frozen, as for a snapshot. Call this before SQLite
+// opens or closes a database. It changes the -shm under a mutex, which all connections need.
+void await_thaw(const std::string& path);
 Status remove_wal_of(const std::string& path);
 // Whether a process has the file open for writing. Requires: this one has no connection to it.
 bool is_being_written(const std::string& path);
@@ -70,6 +73,10 @@ Status refuse_inner_group(const std::string& root, const std::string& name);
 // refused: a link, or as check_trusted_directory(). The directory may be absent.
 Status check_group_directory(const std::string& directory);
 
+struct DirectoryId {
+    std::string birth;   // see birth_of(); "": the directory is absent
+    std::string volume;  // see volume_of()
+};
 // The lines of Layout::directories() for the subdirectories that are there now, and mounted.
 Result<NameSet> identify_directories(const Layout& layout, const Patterns& patterns);
 

@@ -497,6 +497,7 @@ bool FileCopy::write_back(uint64_t bytes_max) {
 void FileCopy::close() {
     if (!handle_) return;
     write_back(UINT64_MAX);
+    await_thaw(path_);
     const Result<FileStamp> stamp = stamp_of(path_);
     known_.has_other_writer |= stamp && stamp->modified_ns != known_.place.stamp.modified_ns;
     check_open_content();

@@ -53,10 +53,11 @@ Status FileView::open_files(uint64_t inode) {
     TANIST_TRY(open_once(file_, path_, File::Mode::read));
     const Result<FileStat> opened = file_.stat();
     if (!opened || opened->inode != inode) return changed();
-    if (!open_once(index_, path_ + "-shm", File::Mode::write)) let_owner_write_wal(path_);
-    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
+    // With relatime, the first read after a commit would change the inode, and may wait for the
+    // disk.
+    if (!open_once(index_, path_ + "-shm", File::Mode::write_noatime)) let_owner_write_wal(path_);
+    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write_noatime));
     if (!index_.is_open()) return ok_status();
-    // With relatime, the first read after each commit would change the WAL's inode.
     return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
 }
 
@@ -107,10 +108,17 @@ Status FileView::refresh_steadily() {
     return refresh();
 }
 
-Status FileView::read_index(FilePlace& place) const {
+// A program may have cut the wal-index. The error is always busy, because a switchover must wait.
+Status FileView::read_in_index(uint64_t at, MutableBytes out, BoundedReader* reader) const {
+    const Result<size_t> got = reader ? reader->read_at(index_, at, out) : index_.read_at(at, out);
+    if (!got && got.error().is_bad_read) return Error{Errc::busy, got.error().message};
+    return got && *got == out.size() ? ok_status() : changed();
+}
+
+Status FileView::read_index(FilePlace& place, BoundedReader* reader) const {
     alignas(8) uint8_t head[kIndexHeadBytes], again[kIndexHeadBytes];
     for (int reads = 0; reads < kIndexReadsMax; ++reads) {
-        if (auto read = index_.read_exactly_at(0, head); !read) return why_unread(read.error());
+        TANIST_TRY(read_in_index(0, head, reader));
         const std::optional<WalIndexHeader> header = read_wal_index_header(head);
         if (!header || header->version != kWalIndexVersion) continue;
         const WalCheckpointInfo info = read_checkpoint_info(head);
@@ -142,11 +150,12 @@ Result<WalHeader> FileView::read_wal_header() const {
 Status FileView::read_wal_state() {
     is_wal_mode_ = true;
     is_written_ = lock_on(index_, kWriteLock) != LockKind::none;
-    TANIST_TRY(read_index(place_));
+    TANIST_TRY(read_index(place_, &reader_));
     if (place_.index_id == 0) {
         Bytes id;
         ByteWriter(id).u64(random_u64());
-        if (index_.write_at(kIndexIdAt, id)) TANIST_TRY(read_index(place_));
+        TANIST_TRY(reader_.try_to_write(index_, kIndexIdAt, id));
+        TANIST_TRY(read_index(place_));
     }
     // The last close writes the WAL back, and the next open begins another wal-index.
     if (!is_connected()) return changed();
@@ -234,7 +243,7 @@ Status FileView::index_after(uint32_t frame) {
         count = std::min(slots, last - frame);
         const uint64_t at = region_of_frame(last) * kWalIndexRegionBytes + 4 * (slots - count);
         const MutableBytes out(reinterpret_cast<uint8_t*>(&pgnos[last - count - frame]), 4 * count);
-        if (auto read = index_.read_exactly_at(at, out); !read) return why_unread(read.error());
+        TANIST_TRY(read_in_index(at, out, &reader_));
     }
     if (std::ranges::count(pgnos, 0u) != 0) return changed();
     indexed_.frames.add_earlier(indexed_.after = frame, pgnos);

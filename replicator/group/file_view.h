@@ -61,10 +61,11 @@ class FileView {
     // Reads the file and its WAL. While a read is overdue, refresh() and hold() fail, too.
     BoundedReader& reader() const { return reader_; }
     const FilePlace& place() const { return place_; }
-    // The wal-index as it is now, which may be ahead of place(). Nothing: it is not open.
+    // The wal-index as it is now, which may be ahead of place(). Nothing: it is not open, or slow.
     std::optional<WalIndexHeader> newest_wal() const {
         FilePlace now;
-        return index_.is_open() && read_index(now) ? std::optional(now.wal) : std::nullopt;
+        if (!index_.is_open() || reader_.is_reading() || !read_index(now)) return {};
+        return now.wal;
     }
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }
@@ -165,7 +166,9 @@ class FileView {
     Status read_wal_state();
     Status leave_out_unused_pages();
     Status read_file_state(LockKind users);
-    Status read_index(FilePlace& place) const;
+    // A look reads the wal-index through reader() first. Its later reads find it in the cache.
+    Status read_index(FilePlace& place, BoundedReader* reader = nullptr) const;
+    Status read_in_index(uint64_t at, MutableBytes out, BoundedReader* reader) const;
     Status index_after(uint32_t frame);
     Status read_after(uint32_t frame, uint32_t pgno, MutableBytes image);  // or else the file
     std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
@@ -184,10 +187,6 @@ class FileView {
     Error changed() const;
     Status open_before_connection();
     bool index_describes_wal() const;
-    // For the wal-index, which a program may have cut. Always busy: a switchover must wait.
-    Error why_unread(const Error& error) const {
-        return error.is_bad_read ? Error{Errc::busy, error.message} : changed();
-    }
 
     const SqliteApi& api_;
     const std::string path_;

@@ -25,6 +25,7 @@ Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std
         const auto at = stamp_of(path + suffix);
         if (!at && at.error().code != Errc::not_found) return Error{Errc::io, at.error().message};
     }
+    await_thaw(path);
     const bool parses = wal == WalOrigin::unknown;
     auto opened = SqliteHandle::open(
         api, path, {.busy_timeout_ms = 0, .spares_index_users = false, .parses_schema = parses});
@@ -49,7 +50,7 @@ Status FileView::keep() {
     if (!opened) return opened.error();
     connection_ = std::move(*opened);
     if (file_.is_in_place() && !wal_.is_in_place()) wal_.close();  // a last close came in between
-    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
+    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write_noatime));
     return open_once(wal_, path_ + "-wal", File::Mode::read_noatime);
 }
 
@@ -239,6 +240,7 @@ void FileView::close() {
     write_back_ = {};
     unpin();
     release();
+    if (connection_) await_thaw(path_);
     const auto is_shared = [&] { return is_locked_by_other_process(index_, kConnectedLock); };
     const bool may_write_back = connection_ && !file_.is_in_place() && !has_other_users() &&
                                 !(wal_.is_in_place() && is_shared()) && index_describes_wal();

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 #include <filesystem>
 
@@ -118,6 +119,11 @@ bool try_lock(const File& file, ByteRange range, LockKind kind) {
 }
 
 void unlock(const File& file, ByteRange range) { control_lock(file, F_OFD_SETLK, F_UNLCK, range); }
+
+// This rename always fails. Linux waits for write access before it looks at the name.
+void await_thaw(const std::string& path) {
+    ::renameat2(AT_FDCWD, path.c_str(), AT_FDCWD, path.c_str(), RENAME_NOREPLACE);
+}
 
 Status remove_wal_of(const std::string& path) {
     for (const char* suffix : {"-wal", "-shm", "-journal"}) TANIST_TRY(remove_path(path + suffix));

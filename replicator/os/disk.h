@@ -66,6 +66,9 @@ Status remove_empty_database(const std::string& path);
 // which may wait for the file's block map.
 enum class Cached { yes, no, unknown };
 Cached read_cached(const File& file, uint64_t offset, MutableBytes out);
+// Writes a range back, and removes it from the page cache unless a process has it mapped. Zero
+// `bytes`: up to the end. The next sync of `fd` may miss an error of that write.
+void drop_from_cache(int fd, uint64_t offset, uint64_t bytes);
 
 // Writes large ranges of a new file with O_DIRECT, which saves a copy and evicts nothing. If the
 // file system refuses that, or a range is not aligned, the write goes through the cache. One thread

@@ -79,6 +79,7 @@ class File {
         read,
         read_noatime,  // if this user owns the file, reads leave its time of access as it is
         write,
+        write_noatime,
         create,      // opens the file or creates it
         create_new,  // fails if the name exists, so no other user can have prepared the file
         append,      // as `create`; every write goes to the end
@@ -191,9 +192,5 @@ std::string real_path(const std::string& path);
 // process; Control::open() calls that.
 Status check_boot_id();
 BootId boot_id();
-
-// Writes a range back, and removes it from the page cache unless a process has it mapped. Zero
-// `bytes`: up to the end. The next sync of `fd` may miss an error of that write.
-void drop_from_cache(int fd, uint64_t offset, uint64_t bytes);
 
 }  // namespace tanist

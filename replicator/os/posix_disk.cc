@@ -52,6 +52,14 @@ Cached read_cached(const File& file, uint64_t offset, MutableBytes out) {
     return static_cast<size_t>(got) == out.size() ? Cached::yes : Cached::no;
 }
 
+void drop_from_cache(int fd, uint64_t offset, uint64_t bytes) {
+    const auto from = static_cast<off_t>(offset), count = static_cast<off_t>(bytes);
+    // The first wait may end with an earlier error, before anything is written.
+    ::sync_file_range(fd, from, count, SYNC_FILE_RANGE_WAIT_BEFORE);
+    ::sync_file_range(fd, from, count, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    ::posix_fadvise(fd, from, count, POSIX_FADV_DONTNEED);
+}
+
 // A buffer of huge pages reaches the disk in few requests.
 constexpr std::align_val_t kHugePage{2u << 20};
 

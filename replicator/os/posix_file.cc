@@ -52,6 +52,8 @@ int open_flags(File::Mode mode) {
             return O_RDONLY | O_NOATIME;
         case File::Mode::write:
             return O_RDWR | O_NOFOLLOW;
+        case File::Mode::write_noatime:
+            return O_RDWR | O_NOFOLLOW | O_NOATIME;
         case File::Mode::create:
             return O_RDWR | O_CREAT | O_NOFOLLOW;
         case File::Mode::create_new:
@@ -262,14 +264,6 @@ Status File::sync_with_times() {
     const RunningSync running(path_);
     if (TEMP_FAILURE_RETRY(::fsync(fd())) == 0) return ok_status();
     return os_error("sync", path_, errno);
-}
-
-void drop_from_cache(int fd, uint64_t offset, uint64_t bytes) {
-    const auto from = static_cast<off_t>(offset), count = static_cast<off_t>(bytes);
-    // The first wait may end with an earlier error, before anything is written.
-    ::sync_file_range(fd, from, count, SYNC_FILE_RANGE_WAIT_BEFORE);
-    ::sync_file_range(fd, from, count, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-    ::posix_fadvise(fd, from, count, POSIX_FADV_DONTNEED);
 }
 
 // A write into the cached page is not enough: findings/ext4-loses-a-repeated-write.sh. Only whole

@@ -10,6 +10,7 @@
 //   With $TANIST_CLOSES_HANG a close waits. The path of a deleted file ends in " (deleted)".
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
 //   With $TANIST_OWN_READS_HANG a pread waits. With $TANIST_STATS_ARE_SLOW a statx takes 50 ms.
+//   With $TANIST_STATS_HANG a statx waits.
 //   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
 //   With $TANIST_SYNCS_FAIL that fdatasync fails. With $TANIST_SYNCS_ARE_SLOW it takes 300 ms.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
@@ -207,6 +208,7 @@ extern "C" int statvfs(const char* path, struct statvfs* out) noexcept {
 
 extern "C" int statx(int directory, const char* path, int flags, unsigned mask,
                      struct statx* out) noexcept {
+    while (is_ordered("TANIST_STATS_HANG", path)) ::usleep(1000);
     if (is_ordered("TANIST_STATS_ARE_SLOW", path)) ::usleep(50000);
     if (is_chosen(std::string("statx:") + path)) return fail(ENOMEM);
     return real(statx, "statx")(directory, path, flags, mask, out);

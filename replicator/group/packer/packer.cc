@@ -1,5 +1,6 @@
 // The packer's rounds. packer_scan.cc and packer_names.cc find the files, and packer_file.cc has
-// the steps for one. packer_gate.cc stops the writers for a switchover or a fence.
+// the steps for one. packer_disks.cc keeps a slow disk from delaying the rounds. packer_gate.cc
+// stops the writers for a switchover or a fence.
 #include "replicator/group/packer/packer.h"
 
 #include <algorithm>
@@ -247,12 +248,13 @@ void Packer::clear_work() {
 void Packer::start_over(const std::string& name) {
     Work& work = touch(name);
     drop_job(work);
-    try_close(work.view);
+    try_close(work);
 }
 
 // True: there was a request. Changes are read last, so they include what preceded the requests.
 bool Packer::listen() {
     pace_long_steps();
+    lookups_.collect();
     const std::vector<PackRequest> requests = take_requests(requests_);
     for (const PackRequest& request : requests) {
         if (!watch_.patterns().match(request.name)) continue;
@@ -400,7 +402,9 @@ Status Packer::pack_what_is_due() {
 std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
     const Instant now = examined_until_ = boot_now();
     std::map<Queue, DueFiles> due;
-    jobs_ = in_background_ = overdue_reads_ = round_files_ = 0;
+    jobs_ = round_files_ = 0;
+    in_background_.clear();
+    overdue_reads_.clear();
     unfinished_.clear();
     while (!resting_.empty() && resting_.begin()->first <= now) {
         const std::string& key = *resting_.begin()->second;
@@ -410,10 +414,13 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
         const std::string& name = *key;
         const Work& work = *active;
         jobs_ += work.job.has_value();
-        in_background_ +=
-            work.view.writes_back() || work.view.recovers() || is_running(work.saving);
-        overdue_reads_ += work.view.reader().is_reading();
-        const bool waits_to_begin = work.waits_since.ns != 0 && ledger_.get(name).tag == 0;
+        if (work.view.writes_back() || work.view.recovers() || is_running(work.saving))
+            in_background_.insert(work.disk);
+        if (const BoundedReader& reader = work.view.reader(); reader.is_reading())
+            overdue_reads_.emplace_back(work.disk, *reader.overdue_since());
+        const bool waits_to_begin =
+            work.waits_for_disk ? may_be_copy(name, work)
+                                : work.waits_since.ns != 0 && !ledger_.files().contains(name);
         if (work.job ? work.job->is_new() : work.unfinished.id != 0 || waits_to_begin)
             unfinished_.insert(name);
         if (work.due > now) continue;

@@ -4,10 +4,10 @@
 // round takes one step for each file that has changed, in one transaction of the pack. A file that
 // does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, and a Worker for comparisons and for pages that are not cached. Each
-// overdue read keeps a thread. At most four more serve checkpoints, closes, recoveries, saves and
-// catch-ups. A short-lived thread frees each large WAL that was deleted, or closes a large file
-// that was renamed. Any other thread may call the public functions.
+// The packer has one thread, and a Worker for comparisons, lookups and pages that are not cached.
+// Each overdue read or lookup keeps a thread. Two more for each disk serve checkpoints, closes,
+// recoveries and saves, and two serve catch-ups. A short-lived thread frees each large WAL that was
+// deleted, or closes a large file that was renamed. Any other thread may call the public functions.
 #pragma once
 
 #include <array>
@@ -19,6 +19,7 @@
 #include <thread>
 
 #include "replicator/group/comparison/comparison_queue.h"
+#include "replicator/group/lookups.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/group/packer/step_window.h"
 #include "replicator/group/threads/worker.h"
@@ -103,9 +104,11 @@ class Packer {
         Suspects suspects;      // of the last large change, until a job has ended
         PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
         Instant due;
-        bool changed = false;         // since the last look
+        Lookups::Disk disk = Lookups::kDiskOfPack;  // at the last step
+        bool changed = false;                       // since the last look
         bool has_commits = false;     // only chooses the queue, the pace and the limit of jobs
         bool has_given_way = false;   // since the last finished job; see should_give_way()
+        bool waits_for_disk = false;  // since the last step
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
@@ -136,6 +139,7 @@ class Packer {
     // The files that are due, by Work::due. The names are keys of `work_`.
     using DueFiles = std::vector<std::pair<Instant, const std::string*>>;
 
+    static Instant next_poll(Instant since);
     bool is_writable() const { return gate_ == Gate::open; }
     void run();
     Status take_files_over();
@@ -174,18 +178,20 @@ class Packer {
     Status scan();
     Status continue_scan();
     Status list_directories(Instant until, std::vector<std::string>& names);
+    void compare_directories();
     Status accept_directory(const std::string& directory);
     Status check_directory(const std::string& directory) const;
+    Status check_directory(const std::string& directory, const Result<DirectoryId>& found) const;
     Status refuse_unpacked_commits();
     // packer_names.cc
     Status take_backlog();
+    void prefetch_backlog();
     void show_unpacked();
     void compare_stamps();
     void resume_comparison();
     void keep_doubts(const std::map<std::string, std::string>& new_names);
     void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
-    Status check_reads(Nanos longest) const;
     void close_compared_views();
     void compare_step(const std::shared_ptr<Pack>& pack);
     void compared(const ComparisonQueue::Turn& turn, uint32_t pages, const Result<bool>& is_equal,
@@ -221,10 +227,17 @@ class Packer {
     void drop_job(Work& work);
     const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
-    bool try_close(FileView& view);
+    bool try_close(Work& work);
     Status wait_for_write_back(const std::string& name, Work& work);
-    void wait_for_disk(const std::string& name, Work& work, Instant since);
     void retry(const std::string& name, Work& work, const Error& error);
+    // packer_disks.cc
+    bool begin_step(const std::string& name, Work& work);
+    std::optional<Instant> prefetch(const std::string& name, const Work& work);
+    std::optional<Instant> is_full_since(Lookups::Disk disk) const;
+    bool take_thread(const Work& work);
+    bool may_be_copy(const std::string& name, const Work& work) const;
+    void wait_for_disk(const std::string& name, Work& work, Instant since);
+    Status check_reads(Nanos longest) const;
     // packer_gate.cc
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);
@@ -276,7 +289,7 @@ class Packer {
     NameSet unfinished_;      // new files that were partly packed when this round began
     std::vector<uint32_t> tickets_;     // to answer after this round
     Instant scan_due_;                  // zero: changes may have been missed
-    Instant relisting_due_{INT64_MAX};  // of the directories in trouble
+    Instant relisting_due_{INT64_MAX};  // of the directories in trouble, or postponed
     NameSet unlisted_;                  // the directories that are due
     Instant stamps_due_;
     Instant unpacked_shown_at_;
@@ -286,8 +299,8 @@ class Packer {
     std::array<Queue, 4> queue_order_{Queue::awaited, Queue::commits, Queue::costly, Queue::bulk};
     bool awaited_goes_first_ = true;  // alternates with each long step
     size_t jobs_ = 0;
-    size_t in_background_ = 0;
-    size_t overdue_reads_ = 0;
+    std::multiset<Lookups::Disk> in_background_;  // one for each thread; see take_thread()
+    std::vector<std::pair<Lookups::Disk, Instant>> overdue_reads_;  // when each began
     Gate gate_ = Gate::closed;
     bool draining_ = false;
     struct {
@@ -305,6 +318,7 @@ class Packer {
     Instant comparison_began_;
     Instant comparison_due_;
     Worker worker_;
+    Lookups lookups_{layout_, worker_};
     std::future<Worker::Then> overdue_comparison_;  // has the last of `compared_views_`
     NameSet unrecorded_;                 // they differ, and Layout::differing() lacks them
     std::set<int64_t> differing_lives_;  // of the files that differ; see resume_comparison()

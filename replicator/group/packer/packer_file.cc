@@ -24,19 +24,10 @@ constexpr Nanos kKeepFor = 300ms;
 constexpr Nanos kAfterDamageLeast = 500ms;
 constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kSavePoll = 10ms;
-constexpr Nanos kReadPatience = 10ms;  // of one step
 constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr uint64_t kGivingWayBytesMax = 64u << 20;
 constexpr int kBrokenReadsMax = 3;
 constexpr size_t kLongJobsMax = 32, kLongJobsForCommits = 48, kLongJobsForAwaited = 64;
-constexpr size_t kOverdueReadsMax = 8;  // each has a thread; then the packer waits for the disk
-constexpr size_t kInBackgroundMax = 2;  // checkpoints, closes, recoveries and saves
-
-// The longer something has lasted, the less it matters when its end is seen.
-Instant next_poll(Instant since) {
-    const Instant now = boot_now();
-    return now + std::clamp<Nanos>((now - since) / 8, 2ms, 1s);
-}
 
 // Runs beside the rounds, so it sees only their commits. Returns the tag of the saved state; 0:
 // the pack's commits lack the state `tag` under this name.
@@ -112,10 +103,12 @@ Status Packer::advance_or_retry(const std::string name) {
     const Status advanced = is_believed ? work.failure : advance(name, work);
     if (advanced) return advanced;
     if (!pack_->failed()) {
-        if (const std::optional<Instant> since = work.view.reader().overdue_since())
+        if (const std::optional<Instant> since = work.view.reader().overdue_since()) {
+            if (*since >= round_at_) overdue_reads_.emplace_back(work.disk, *since);
             wait_for_disk(name, work, *since);
-        else
+        } else {
             retry(name, work, advanced.error());
+        }
         return ok_status();
     }
     if (is_damage(advanced.error())) {
@@ -142,11 +135,7 @@ Instant Packer::end_of_copy(const std::string& name, const Work& work) const {
 }
 
 Status Packer::advance(const std::string& name, Work& work) {
-    BoundedReader& reader = work.view.reader();
-    const bool has_waited = reader.overdue_since().has_value();
-    const Nanos patience = overdue_reads_ < kOverdueReadsMax ? kReadPatience : Nanos::max();
-    TANIST_TRY(reader.begin_step(worker_, patience));
-    if (has_waited && work.failing_since.ns == 0) ledger_.set_problem(name, ok_status());
+    if (!begin_step(name, work)) return ok_status();
     if (behind_.contains(name) && !TANIST_TRY(catch_up(name))) {
         if (!ledger_.problems().contains(name))
             ledger_.set_problem(
@@ -159,7 +148,7 @@ Status Packer::advance(const std::string& name, Work& work) {
             work.due = settled;
             return ok_status();
         }
-        if ((work.view.needs_close() && !try_close(work.view)) || !close_former_names(name))
+        if ((work.view.needs_close() && !try_close(work)) || !close_former_names(name))
             return wait_for_write_back(name, work);
         const Status viewed = refresh(name, work);
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
@@ -211,11 +200,13 @@ Status Packer::refresh(const std::string& name, Work& work) {
     const bool starves = busy_for >= (view.is_left_over() ? kRecoverAfter : kPinAfter);
     // A large recovery would delay the other files.
     if (view.recovers() || (starves && !draining_ && view.is_slow_to_recover() &&
-                            (++in_background_ > kInBackgroundMax || view.begin_recovery())))
+                            (!take_thread(work) || view.begin_recovery())))
         return Error{Errc::busy, name + " has a WAL or journal that is not recovered yet"};
+    if (starves && view.is_left_over() && !draining_ && !lookups_.probe_disk(name))
+        return hangs(view.path());
     work.releases |= view.is_kept() && now - work.committed_at >= kKeepFor;
     if (work.releases && view.is_kept() && !work.began_write_back && !starves && !draining_ &&
-        !view.writes_back() && ++in_background_ <= kInBackgroundMax) {
+        !view.writes_back() && take_thread(work)) {
         view.begin_write_back();
         work.began_write_back = true;
     }
@@ -271,7 +262,7 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     const PackedFile& packed = work.job->file();
     if (!work.saving.valid()) {
         if (!unsaved_tags_.contains(std::to_string(packed.tag))) return true;
-        if (++in_background_ > kInBackgroundMax) return false;
+        if (!take_thread(work)) return false;
         const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
         work.saving = run_in_background(
             [this, name, tag = packed.tag, path] { return save(api_, layout_, name, tag, path); });
@@ -332,13 +323,13 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     if (gives_way) {
         work.has_given_way = true;
         work.failing_since = {};  // an earlier look may have met the program's close
-        try_close(view);
+        try_close(work);
         return ok_status();
     }
     if (job->is_long() && view.writes_back()) return wait_for_write_back(name, work);
     const size_t jobs_max = work.has_commits ? kLongJobsForCommits : kLongJobsMax;
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
-        try_close(view);
+        try_close(work);
         work.due = boot_now() + kRecoverAfter;
         return ok_status();
     }
@@ -420,7 +411,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     work.overwritten &= work.changed;
     work.reported_since = work.pending_since = work.changed ? view.place().seen : Instant();
     ledger_.set_problem(name, ok_status());
-    if (!stays && !draining_ && !try_close(view)) return wait_for_write_back(name, work);
+    if (!stays && !draining_ && !try_close(work)) return wait_for_write_back(name, work);
     if (work.changed) return ok_status();
     if (draining_) {
         work.due = {INT64_MAX};
@@ -457,7 +448,7 @@ const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
         if (work == work_.end() || &work->second == &deleted || work->second.refusal.pages != 0)
             continue;
         // A step of the wall clock spoils the birth time, and a rename spoils `pending_since`.
-        if (work->second.pending_since < deletion) return &name;
+        if (work->second.pending_since < deletion || work->second.waits_for_disk) return &name;
         const Result<FileStamp> file = stamp_of(layout_.path_of(name));
         if (!file || file->born_ns < unix_now_ns() - (boot_now() - deletion).count()) return &name;
     }
@@ -509,13 +500,13 @@ Status Packer::forget(const std::string& name, Work& work) {
 
 // A slow close would hold up all files, so it gets a thread. False: that close runs, or waits for a
 // free thread. The file's next step finds out.
-bool Packer::try_close(FileView& view) {
+bool Packer::try_close(Work& work) {
+    FileView& view = work.view;
     if (draining_ || stopping_.load() || !view.is_slow_to_close()) {
         view.close();
         return true;
     }
-    if (!view.writes_back() && !view.recovers() && ++in_background_ <= kInBackgroundMax)
-        view.begin_close();
+    if (!view.writes_back() && !view.recovers() && take_thread(work)) view.begin_close();
     view.unpin();
     return false;
 }
@@ -534,18 +525,6 @@ Status Packer::wait_for_write_back(const std::string& name, Work& work) {
     return ok_status();
 }
 
-// The job stays, because a slow disk would otherwise never let it end.
-void Packer::wait_for_disk(const std::string& name, Work& work, Instant since) {
-    overdue_reads_ += since >= round_at_;
-    if (!work.job) {
-        work.changed = true;
-        work.view.unpin();
-    }
-    work.due = next_poll(since);
-    if (boot_now() - since >= kHangIsProblemAfter)
-        ledger_.set_problem(name, hangs(work.view.path()));
-}
-
 void Packer::retry(const std::string& name, Work& work, const Error& error) {
     work.broken_reads += work.job.has_value();
     const PackedFile unfinished =
@@ -553,7 +532,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     drop_job(work);
     if (error.code == Errc::busy || error.code == Errc::refused || error.code == Errc::no_space)
         work.unfinished = unfinished;
-    if (!work.view.is_kept() || error.code != Errc::busy) try_close(work.view);
+    if (!work.view.is_kept() || error.code != Errc::busy) try_close(work);
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
     work.waits_since = {};

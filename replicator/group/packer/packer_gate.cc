@@ -19,7 +19,11 @@ Status Packer::flush(Nanos patience) {
     if (!leads_.load() || gate_ == Gate::closed || draining_) return ok_status();
     listen();
     // A directory in trouble may have no watch.
-    if (!unlisted_.empty() || !ledger_.directories_in_trouble().empty()) scan_due_ = {};
+    const bool needs_scan =
+        !unlisted_.empty() || lookups_.has_postponed() || !ledger_.directories_in_trouble().empty();
+    // All databases would wait for the scan of a disk that hangs.
+    const Status may_scan = needs_scan ? lookups_.check(kHangStopsDrainAfter) : ok_status();
+    if (needs_scan && may_scan) scan_due_ = {};
     // A commit that was under way at the last look becomes visible without an event.
     for (const auto& [name, work] : work_) {
         if (!work.changed) touch(name);
@@ -27,9 +31,9 @@ Status Packer::flush(Nanos patience) {
     Instant began = boot_now();
     const auto is_late = [&](const auto& one) {
         const Work& work = one.second;
-        if (behind_.contains(one.first)) return false;
+        if (behind_.contains(one.first) || (work.waits_for_disk && !may_scan)) return false;
         // A problem is shown until the file is packed, although its cause may be gone.
-        const bool fails = work.failing_since.ns != 0 && !work.job;
+        const bool fails = work.failing_since.ns != 0 && !work.job && !work.waits_for_disk;
         return (work.changed || work.job) && work.pending_since <= began &&
                !(fails && ledger_.problems().contains(one.first));
     };
@@ -45,6 +49,7 @@ Status Packer::flush(Nanos patience) {
         return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
                                      " is still being written or read"};
     }
+    TANIST_TRY(may_scan);
     for (const auto& [name, work] : work_) {
         if (work.pending_since.ns != 0 && work.failing_since.ns != 0 && !behind_.contains(name))
             return work.failure;

@@ -24,6 +24,7 @@ constexpr uint32_t kComparisonBytes = 256u << 10;
 constexpr size_t kStampsAtOnce = 1000;  // bounds the cost of an idle group
 constexpr size_t kBacklogPolls = 256;
 constexpr size_t kBacklogJobs = 32;
+constexpr size_t kBacklogPrefetched = 32;
 constexpr size_t kUnmarkedAtOnce = 200;
 
 // On success, `added` is empty.
@@ -83,6 +84,7 @@ Status Packer::take_backlog() {
     jobs = std::min(jobs, kBacklogJobs - 1);
     for (size_t polls = 0; polls < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
          ++polls, backlog_.pop_front()) {
+        if (polls % kBacklogPrefetched == 0) prefetch_backlog();
         const std::string& name = backlog_.front();
         // A scan is no change, so the grace time of an absent file goes on.
         if (const auto work = work_.find(name); work != work_.end() && work->second.changed) {
@@ -95,7 +97,8 @@ Status Packer::take_backlog() {
         const auto packed = pack_->find(name);
         if (pack_->failed()) return packed.error();
         if (packed && *packed && (*packed)->tag == known.tag && !(known.marked && is_writable()) &&
-            watch_.patterns().match(name) && !watch_.has_wal(name) &&
+            watch_.patterns().match(name) && !ledger_.problems().contains(name) &&
+            !lookups_.waits_since(name) && !watch_.has_wal(name) &&
             is_unchanged(layout_.path_of(name), known.place))
             continue;
         Instant& due = touch(name).due;
@@ -103,6 +106,18 @@ Status Packer::take_backlog() {
         ++jobs;
     }
     return ok_status();
+}
+
+void Packer::prefetch_backlog() {
+    std::vector<Lookups::Lookup> lookups;
+    for (size_t i = 0; i < std::min(backlog_.size(), kBacklogPrefetched); ++i) {
+        const std::string& name = backlog_[i];
+        lookups.push_back({name, [path = layout_.path_of(name)]() -> Worker::Then {
+                               static_cast<void>(stamp_of(path));
+                               return {};
+                           }});
+    }
+    lookups_.run(std::move(lookups));
 }
 
 // If thousands of files wait, most rounds leave the list as it is.
@@ -120,7 +135,7 @@ void Packer::show_unpacked() {
         const FilePlace& seen = work.job ? work.view.place() : known.place;
         uint64_t bytes = work.job ? work.job->unpacked_bytes(work.view) : 0;
         // A checkpoint may have ended a WAL that the packer could not read.
-        if (!work.job && ledger_.problems().contains(name)) {
+        if (!work.job && !work.waits_for_disk && ledger_.problems().contains(name)) {
             const Result<FileStamp> file = stamp_of(layout_.path_of(name));
             if (file && *file != seen.stamp) bytes = file->bytes;
         }
@@ -141,23 +156,27 @@ void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
     keep_comparison();
     if (!is_writable()) return;
-    // A watch does not report the rename of a parent directory.
-    for (const std::string& directory : watch_.patterns().directories()) {
-        if (!ledger_.problems().contains("./" + directory) && !check_directory(directory))
-            unlisted_.insert(directory);
-    }
+    compare_directories();
     if (uncompared_.empty()) {
         for (const auto& [name, known] : ledger_.files())
             uncompared_.emplace_back(name, known.place.stamp);
     }
-    const Result<File> root = File::open_unchecked(layout_.root(), File::Mode::read);
-    for (size_t i = 0; i < kStampsAtOnce && !uncompared_.empty(); ++i, uncompared_.pop_back()) {
-        const auto& [name, known] = uncompared_.back();
-        if (work_.contains(name)) continue;
-        const Result<FileStamp> stamp =
-            root ? stamp_in(*root, name) : stamp_of(layout_.path_of(name));
-        if (stamp && *stamp != known && *stamp != ledger_.get(name).place.stamp) touch(name);
+    const auto root = std::make_shared<const Result<File>>(
+        File::open_unchecked(layout_.root(), File::Mode::read));
+    std::vector<Lookups::Lookup> lookups;
+    for (; lookups.size() < kStampsAtOnce && !uncompared_.empty(); uncompared_.pop_back()) {
+        const auto compare = [this, root, file = uncompared_.back()]() -> Worker::Then {
+            const auto& [name, known] = file;
+            const Result<FileStamp> stamp =
+                *root ? stamp_in(**root, name) : stamp_of(layout_.path_of(name));
+            if (!stamp || *stamp == known) return {};
+            return [this, name = name, found = *stamp] {
+                if (!work_.contains(name) && found != ledger_.get(name).place.stamp) touch(name);
+            };
+        };
+        lookups.push_back({uncompared_.back().first, compare});
     }
+    lookups_.run(std::move(lookups));
 }
 
 void Packer::compare_all() {
@@ -203,19 +222,6 @@ Nanos Packer::compare_pages() {
              boot_now() - now < kComparisonLongest);
     pause();
     return comparison_due_ - boot_now();
-}
-
-// Fails if a read has been running for `longest`. The node cannot stop until that read ends.
-Status Packer::check_reads(Nanos longest) const {
-    const Instant now = boot_now();
-    if (is_running(overdue_comparison_) && now - comparison_began_ >= longest)
-        return hangs(compared_views_.back().path());
-    for (const auto& [name, work] : work_) {
-        const BoundedReader& reader = work.view.reader();
-        if (reader.is_reading() && now - *reader.overdue_since() >= longest)
-            return hangs(work.view.path());
-    }
-    return ok_status();
 }
 
 // The packer may have connected to the file during an overdue step.
@@ -418,7 +424,7 @@ bool Packer::close_former_names(const std::string& name) {
     const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
     return !stamp || std::ranges::all_of(closing_, [&](const auto& one) {
         return one.first == name || !still_closes(one.first, stamp->identity()) ||
-               try_close(work_.at(one.first).view);
+               try_close(work_.at(one.first));
     });
 }
 
@@ -444,7 +450,8 @@ Status Packer::find_renames() {
     control_->group.name_changes.fetch_add(1);
     // A second name may have become the only one.
     for (const auto& [name, work] : active_) {
-        if (work->failing_since.ns != 0) arrivals_.insert(*name);
+        if (work->is_second_name || (work->failing_since.ns != 0 && !work->waits_for_disk))
+            arrivals_.insert(*name);
     }
     std::map<std::string, FileStamp> strangers;
     for (const std::string& name : std::exchange(arrivals_, {})) {

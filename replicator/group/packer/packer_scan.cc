@@ -12,6 +12,14 @@ namespace {
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
 
+Result<DirectoryId> identify(const Layout& layout, const std::string& directory) {
+    TANIST_TRY(refuse_inner_group(layout.root(), directory));
+    const std::string path = layout.path_of(directory);
+    std::string birth = birth_of(path);
+    std::string volume = TANIST_TRY(volume_of(path));
+    return DirectoryId{std::move(birth), std::move(volume)};
+}
+
 }  // namespace
 
 // A group may have a directory for each tenant, so a routine scan lists them over several rounds.
@@ -20,6 +28,7 @@ Status Packer::scan() {
     drop_former_losses(names);
     const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
     unlisted_ = watch_.patterns().directories();
+    lookups_.take_postponed();
     TANIST_TRY(list_directories(
         is_routine ? boot_now() + DirectoryWatch::kListingLongest : Instant{INT64_MAX}, names));
     if (!unused_pattern_.empty()) {
@@ -51,6 +60,7 @@ Status Packer::continue_scan() {
     if (unlisted_.empty() && boot_now() >= relisting_due_ && backlog_.size() <= ledger_.size()) {
         relisting_due_ = {INT64_MAX};
         unlisted_ = ledger_.directories_in_trouble();
+        unlisted_.merge(lookups_.take_postponed());
     }
     std::vector<std::string> names;
     TANIST_TRY(list_directories(boot_now() + DirectoryWatch::kListingLongest, names));
@@ -60,9 +70,15 @@ Status Packer::continue_scan() {
 }
 
 // Takes at least one directory from `unlisted_`. Adds the files that may have changed to `names`.
+// If `until` is never, no directory is postponed.
 Status Packer::list_directories(Instant until, std::vector<std::string>& names) {
-    while (!unlisted_.empty()) {
+    for (bool is_first = true; !unlisted_.empty() && (is_first || boot_now() < until);
+         is_first = false) {
         const std::string directory = std::move(unlisted_.extract(unlisted_.begin()).value());
+        if (until != Instant{INT64_MAX} && !lookups_.prefetch_directory(directory)) {
+            relisting_due_ = std::min(relisting_due_, boot_now() + kScanInTrouble);
+            continue;
+        }
         const std::string trouble = ledger_.problem_of("./" + directory);
         std::vector<std::string> found;
         Status listed = watch_.list(directory, "", found);
@@ -72,6 +88,7 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         if (accepted) accepted = record_mounts(layout_, directory);
         if (listed) listed = accepted;
         if (listed) listed = marked;
+        lookups_.record_disk(directory);
         ledger_.set_problem("./" + directory, listed);
         if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + kScanInTrouble);
         // No event has told of a directory that has left or come back, or that has no watch.
@@ -81,19 +98,37 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
             for (const std::string& name : found) end_rest(name);
         }
         std::ranges::move(found, std::back_inserter(names));
-        if (boot_now() >= until) break;
     }
     return ok_status();
+}
+
+// A watch does not report the rename of a parent directory.
+void Packer::compare_directories() {
+    std::vector<Lookups::Lookup> lookups;
+    for (const std::string& directory : watch_.patterns().directories()) {
+        if (directory.empty() || ledger_.problems().contains("./" + directory)) continue;
+        lookups.push_back({directory, [this, directory]() -> Worker::Then {
+                               return [this, directory, found = identify(layout_, directory)] {
+                                   if (!check_directory(directory, found))
+                                       unlisted_.insert(directory);
+                               };
+                           }});
+    }
+    lookups_.run(std::move(lookups));
 }
 
 // An absent file counts as deleted only in the directory that had it. The group's own directory
 // has the pack.
 Status Packer::check_directory(const std::string& directory) const {
     if (directory.empty()) return ok_status();
-    TANIST_TRY(refuse_inner_group(layout_.root(), directory));
+    return check_directory(directory, identify(layout_, directory));
+}
+
+Status Packer::check_directory(const std::string& directory,
+                               const Result<DirectoryId>& found) const {
+    if (!found) return found.error();
+    const auto& [birth, volume] = *found;
     const std::string path = layout_.path_of(directory);
-    const std::string birth = birth_of(path);
-    const std::string volume = TANIST_TRY(volume_of(path));
     // An earlier version has recorded no volume.
     if (directories_.contains(directory + birth) ||
         directories_.contains(directory + birth + volume))

@@ -8,15 +8,13 @@
 
 namespace tanist {
 
-Status BoundedReader::begin_step(Worker& worker, Nanos patience) {
-    if (is_reading()) return hangs(path_);
+void BoundedReader::begin_step(Worker& worker, Nanos patience) {
     if (!std::exchange(overdue_, {}).valid())
         failed_.clear();
     else if (!got_)
         failed_[{path_, at_}] = got_.error();
     worker_ = &worker;
     patience_ = patience;
-    return ok_status();
 }
 
 Result<size_t> BoundedReader::read_at(const File& file, uint64_t at, MutableBytes out) {
@@ -26,20 +24,36 @@ Result<size_t> BoundedReader::read_at(const File& file, uint64_t at, MutableByte
     if (const auto failed = failed_.find({file.path(), at}); failed != failed_.end())
         return failed->second;
     if (cached == Cached::unknown) return file.read_at(at, out);
+    image_.resize(out.size());
+    TANIST_TRY(run(file, at, [this, &file, at] { return file.read_at(at, image_); }));
+    if (got_) std::copy_n(image_.begin(), *got_, out.begin());
+    return got_;
+}
+
+Status BoundedReader::try_to_write(File& file, uint64_t at, ByteView bytes) {
+    TANIST_TRY(refuse_if_overdue());
+    image_.assign(bytes.begin(), bytes.end());
+    return run(file, at, [this, &file, at]() -> Result<size_t> {
+        return file.write_at(at, image_) ? image_.size() : 0;
+    });
+}
+
+Status BoundedReader::run(const File& file, uint64_t at, std::function<Result<size_t>()> call) {
+    if (patience_ == Nanos::max()) {
+        got_ = call();
+        return ok_status();
+    }
     path_ = file.path();
     at_ = at;
     began_ = boot_now();
-    image_.resize(out.size());
-    const auto read = [this, &file, at]() -> Worker::Then {
-        got_ = file.read_at(at, image_);
+    const auto transfer = [this, call = std::move(call)]() -> Worker::Then {
+        got_ = call();
         return {};
     };
-    // A worker without any patience would not begin the read.
-    overdue_ = worker_->run({read}, {}, std::max(patience_, Nanos(1us))).overdue;
-    TANIST_TRY(refuse_if_overdue());
+    // A worker without any patience would not begin the call.
+    overdue_ = worker_->run({transfer}, {}, std::max(patience_, Nanos(1us))).overdue;
     patience_ -= boot_now() - began_;
-    if (got_) std::copy_n(image_.begin(), *got_, out.begin());
-    return got_;
+    return refuse_if_overdue();
 }
 
 std::optional<Instant> BoundedReader::overdue_since() const {

@@ -16,13 +16,17 @@ namespace tanist {
 class BoundedReader {
   public:
     // The next reads wait for `patience` together. Nanos::max(): each waits until it ends.
-    // busy: the overdue read has not ended. If it has failed, its repetition gets that error.
-    Status begin_step(Worker& worker, Nanos patience);
+    // If the overdue read has failed, its repetition gets that error. Requires: !is_reading().
+    void begin_step(Worker& worker, Nanos patience);
     void end_step() { patience_ = Nanos::max(); }
 
     // As File::read_at(). Also busy: this read or an earlier one is overdue.
     // Requires: `file` stays open while is_reading(). The destructor waits for that read.
     Result<size_t> read_at(const File& file, uint64_t at, MutableBytes out);
+
+    // The same for a write whose failure does not matter. A frozen file system holds up each write,
+    // so the Worker takes them all. An overdue write counts as an overdue read.
+    Status try_to_write(File& file, uint64_t at, ByteView bytes);
 
     // When the overdue read began. It counts until begin_step() has seen its end.
     std::optional<Instant> overdue_since() const;
@@ -30,6 +34,8 @@ class BoundedReader {
     bool is_reading() const;
 
   private:
+    Status run(const File& file, uint64_t at, std::function<Result<size_t>()> call);
+
     Worker* worker_ = nullptr;
     Nanos patience_ = Nanos::max();
     // The overdue reads that have failed since the last step without one, by file and offset.

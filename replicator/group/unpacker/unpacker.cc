@@ -418,6 +418,7 @@ Status Unpacker::scan(bool is_routine) {
             ledger_.set_problem(name, ok_status());
     }
     unlisted_ = directories;
+    lookups_.take_postponed();
     if (!is_routine) TANIST_TRY(list_directories({INT64_MAX}, *names));
     for (const auto& [name, known] : ledger_.files()) names->push_back(name);
     for (const std::string& name : *names) {
@@ -430,10 +431,13 @@ Status Unpacker::scan(bool is_routine) {
 
 // As on the primary, a routine scan takes several rounds, and trouble makes no other directory due.
 Status Unpacker::continue_scan(Instant until) {
+    lookups_.collect();
     if (unlisted_.empty() && boot_now() >= relisting_due_) {
         relisting_due_ = {INT64_MAX};
         unlisted_ = ledger_.directories_in_trouble();
+        unlisted_.merge(lookups_.take_postponed());
     }
+    if (does_all()) unlisted_.merge(lookups_.take_postponed());
     std::vector<std::string> names;
     TANIST_TRY(list_directories(until, names));
     for (const std::string& name : names) {
@@ -443,9 +447,15 @@ Status Unpacker::continue_scan(Instant until) {
 }
 
 // Takes at least one directory from `unlisted_`. Adds the files that may have changed to `names`.
+// If `until` is never, no directory is postponed.
 Status Unpacker::list_directories(Instant until, std::vector<std::string>& names) {
-    while (!unlisted_.empty()) {
+    for (bool is_first = true; !unlisted_.empty() && (is_first || boot_now() < until);
+         is_first = false) {
         const std::string directory = std::move(unlisted_.extract(unlisted_.begin()).value());
+        if (until != Instant{INT64_MAX} && !lookups_.prefetch_directory(directory)) {
+            relisting_due_ = std::min(relisting_due_, boot_now() + 1s);
+            continue;
+        }
         const bool had_trouble = ledger_.problems().contains("./" + directory);
         Status listed = check_mounts(layout_, directory);
         if (listed) listed = make_parents(layout_.root(), directory);
@@ -459,9 +469,9 @@ Status Unpacker::list_directories(Instant until, std::vector<std::string>& names
         if (listed) listed = watch_->list(directory, "", names);
         if (listed) listed = watch_->patterns().mark(layout_, directory);
         if (listed) listed = accept_directory(layout_, directory);
+        lookups_.record_disk(directory);
         ledger_.set_problem("./" + directory, listed);
         if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + 1s);
-        if (boot_now() >= until) break;
     }
     return ok_status();
 }

@@ -14,6 +14,7 @@
 #include "replicator/base/rate_limit.h"
 #include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/file_copy.h"
+#include "replicator/group/lookups.h"
 #include "replicator/group/threads/worker.h"
 #include "replicator/shm/control_block.h"
 
@@ -166,11 +167,12 @@ class Unpacker {
     Nanos for_readers_{0};
     bool records_wait_ = false;
     Instant scan_due_;
-    Instant relisting_due_{INT64_MAX};  // of the directories in trouble
+    Instant relisting_due_{INT64_MAX};  // of the directories in trouble, or postponed
     NameSet unlisted_;                  // the directories that are due
     RateLimit place_checks_{1s};
     Instant close_due_;
     Worker worker_;
+    Lookups lookups_{layout_, worker_};
     std::list<LongWork> long_work_;
 };
 

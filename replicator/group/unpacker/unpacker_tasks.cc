@@ -19,8 +19,9 @@ constexpr Nanos kBusyWithin = 1s;
 constexpr Nanos kTaskPatience = 20ms;
 constexpr Nanos kWorkIsStalledAfter = 20s;  // as for a single database
 constexpr size_t kLongUpdatesMax = 2;       // so that one huge file holds up no other large change
-// If a whole disk hangs, each of its files would keep a thread. Other directories get the rest.
-constexpr size_t kOverdueInDirectoryMax = 4;
+// If a whole disk hangs, each of its files would keep a thread. Other disks get the rest.
+// On the pack's disk, each directory has this limit.
+constexpr size_t kOverdueOnDiskMax = 4;
 constexpr size_t kOverdueMax = 8;
 constexpr size_t kDeletionsAtOnce = 32;
 
@@ -87,13 +88,16 @@ bool Unpacker::may_begin(const std::string& name) const {
         behind != behind_.end() && behind->second.has_thread)
         return false;
     size_t overdue = 0;
-    size_t in_directory = 0;
+    size_t on_disk = 0;
+    const Lookups::Disk disk = lookups_.disk_of(name);
     for (const LongWork& work : long_work_) {
         if (!work.is_overdue) continue;
         ++overdue;
-        in_directory += directory_part(work.names[0]) == directory_part(name);
+        on_disk += disk == Lookups::kDiskOfPack
+                       ? directory_part(work.names[0]) == directory_part(name)
+                       : lookups_.disk_of(work.names[0]) == disk;
     }
-    return overdue < kOverdueMax && in_directory < kOverdueInDirectoryMax;
+    return overdue < kOverdueMax && on_disk < kOverdueOnDiskMax;
 }
 
 size_t Unpacker::free_threads() const {
@@ -152,7 +156,7 @@ void Unpacker::end_long_work(Wait wait) {
 // Nothing tells a large update from one that hangs. So only an overdue task is a problem of the
 // whole node, which cannot stop or lead until that task ends.
 void Unpacker::report_long_work() {
-    Status of_node = ok_status();
+    Status of_node = lookups_.check(kWorkIsStalledAfter);
     for (LongWork& work : long_work_) {
         const Nanos age = boot_now() - work.since;
         work.is_named = age >= (work.is_overdue ? kHangIsProblemAfter : kWorkIsStalledAfter);

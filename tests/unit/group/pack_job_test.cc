@@ -1,4 +1,5 @@
 #include "replicator/group/pack_job.h"
+#include "replicator/os/disk.h"
 
 #include <doctest/doctest.h>
 
