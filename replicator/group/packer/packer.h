@@ -122,6 +122,7 @@ class Packer {
         int64_t saved_tag = 0;   // see save_lost()
         std::future<Result<int64_t>> saving;
         RoomRefusal refusal;
+        Instant stepped_at;
         Instant committed_at;
         Instant waits_since;    // for a write-back, or for a thread to close the file
         Instant failing_since;  // zero: the last try succeeded

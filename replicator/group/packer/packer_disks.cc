@@ -36,6 +36,7 @@ bool Packer::begin_step(const std::string& name, Work& work) {
         wait_for_disk(name, work, *since);
         return false;
     }
+    work.stepped_at = round_at_;
     reader.begin_step(worker_, full_since ? Nanos::max() : kReadPatience);
     if (std::exchange(work.waits_for_disk, false) && work.failing_since.ns == 0)
         ledger_.set_problem(name, ok_status());
@@ -45,10 +46,11 @@ bool Packer::begin_step(const std::string& name, Work& work) {
 // Returns since when the file waits for a lookup. A busy file needs none, so its commits wake no
 // other thread.
 std::optional<Instant> Packer::prefetch(const std::string& name, const Work& work) {
-    const auto known = ledger_.files().find(name);
-    const bool is_cached = work.job || (known != ledger_.files().end() &&
-                                        round_at_ - known->second.place.seen < kNameStaysCached);
-    if (is_cached) return lookups_.overdue_since(name);
+    Instant used = work.stepped_at;
+    if (const auto known = ledger_.files().find(name); known != ledger_.files().end())
+        used = std::max(used, known->second.place.seen);
+    if (work.job || (used.ns != 0 && round_at_ - used < kNameStaysCached))
+        return lookups_.overdue_since(name);
     return lookups_.prefetch_file(name) ? std::nullopt : lookups_.waits_since(name);
 }
 
