@@ -78,7 +78,7 @@ class Lookups {
     NameSet postponed_;
 };
 
-// The kernel keeps a name in its cache for at least this long, unless memory is about to run out.
+// An assumption: the kernel drops a used name sooner only if memory is about to run out.
 inline constexpr Nanos kNameStaysCached = std::chrono::seconds(5);
 
 }  // namespace tanist

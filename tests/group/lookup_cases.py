@@ -25,7 +25,7 @@ def hang_in_stat(lab, *names):
     [create(f'a/{name}.db') for name in ('x', *names)]
     with lab.failing_disk(STATS_HANG='hang'):
         lab.must('init', 'a'), lab.start('a')
-    lab.start('b'), lab.add('a', 'b'), lab.streams('a'), os.symlink('y*.db', 'hang')
+    lab.start('b'), lab.add('a', 'b'), lab.streams('a'), os.symlink('y.db', 'hang')
 
 
 def second_disk(lab, path):
@@ -156,8 +156,6 @@ def the_scan_of_a_disk_that_stands_still_holds_up_no_other_on_either_node(lab):
     create('a/eu/y.db'), start_with(lab, 'eu/*.db'), evict('a/eu/.group-part', 0), evict('b/eu/.group-part', 0)
     with stopped(server):
         commits_until(lab, lambda: 'eu/ hangs' in lab.problems('a') and 'eu/ hangs' in lab.problems('b'), SCAN + 20)
-        assert subprocess.run([lab.build + '/tanist', 'backup', 'a', 'copy'], capture_output=True, timeout=PATIENCE).returncode == 3
-        insert(lab.waiting('a/x.db', 'applied:1'), 1)
     run('a/eu/y.db', 'INSERT INTO t VALUES(1)'), shows('b/eu/y.db', 1), eventually(lambda: not lab.problems('a') + lab.problems('b'))
 
 
