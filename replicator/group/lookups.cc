@@ -27,13 +27,11 @@ void look_up_file(const Layout& layout, const std::string& name) {
 
 void look_up_directory(const Layout& layout, const std::string& directory) {
     const std::string path = layout.path_of(directory);
-    if (!directory.empty()) {
-        if (!check_group_directory(path.substr(0, path.size() - 1))) return;
-        static_cast<void>(read_file(Patterns::path_of_mark(layout, directory), kMarkBytesMax));
-        static_cast<void>(stat_path(path + kAcceptFile));
-    }
+    if (!check_group_directory(path.substr(0, path.size() - 1))) return;
+    static_cast<void>(read_file(Patterns::path_of_mark(layout, directory), kMarkBytesMax));
+    static_cast<void>(stat_path(path + kAcceptFile));
     static_cast<void>(refuse_inner_group(layout.root(), directory));
-    static_cast<void>(list_without_directories(path));
+    prefetch_listing(path);
 }
 
 // Waits if the file system is frozen, or if its disk answers no read.
@@ -67,20 +65,26 @@ Lookups::Disk Lookups::disk_of(const std::string& name) const {
     return found == other_disks_.end() ? kDiskOfPack : found->second;
 }
 
+// An idle primary spends most of its time here, so the calls are not copied.
 void Lookups::run(std::vector<Lookup> lookups) {
-    while (true) {
-        std::erase_if(lookups, [this](const Lookup& one) { return waits_since(one.name); });
+    const auto all = std::make_shared<const std::vector<Lookup>>(std::move(lookups));
+    for (const Lookup *next = all->data(), *end = next + all->size(); next != end;) {
+        std::vector<const Lookup*> chosen;
         std::vector<Worker::Call> calls;
-        for (const Lookup& one : lookups) calls.push_back(one.call);
+        for (; next != end; ++next) {
+            if (waits_since(next->name)) continue;
+            chosen.push_back(next);
+            calls.emplace_back([next] { return next->call(); });
+        }
         Worker::Outcome outcome = worker_.run(std::move(calls), {INT64_MAX}, kLookupPatience);
         for (const Worker::Then& then : outcome.ended) {
             if (then) then();
         }
         if (!outcome.overdue.valid()) return;
-        const auto late = lookups.begin() + std::ssize(outcome.ended);
+        const Lookup& late = *chosen[outcome.ended.size()];
         overdue_.push_back(
-            {late->name, disk_of(late->name), boot_now(), std::move(outcome.overdue)});
-        lookups.erase(lookups.begin(), late + 1);
+            {late.name, disk_of(late.name), boot_now(), all, std::move(outcome.overdue)});
+        next = &late + 1;
     }
 }
 
@@ -108,6 +112,7 @@ bool Lookups::prefetch_file(const std::string& name) {
 }
 
 bool Lookups::prefetch_directory(const std::string& directory) {
+    if (disk_of(directory) == kDiskOfPack) return true;
     const bool is_cached = prefetch(
         directory, [&layout = layout_, directory] { look_up_directory(layout, directory); });
     if (!is_cached) postponed_.insert(directory);

@@ -44,7 +44,8 @@ class Lookups {
     // True: the kernel has just cached the names that a look at this database needs.
     // False: the name waits; ask again.
     bool prefetch_file(const std::string& name);
-    // The same for a listing. take_postponed() returns the directories that got false.
+    // The same for a listing on another disk than the pack's. take_postponed() returns the
+    // directories that got false.
     bool prefetch_directory(const std::string& directory);
     bool has_postponed() const { return !postponed_.empty(); }
     NameSet take_postponed() { return std::exchange(postponed_, {}); }
@@ -63,6 +64,7 @@ class Lookups {
         std::string name;
         Disk disk = kDiskOfPack;
         Instant since;
+        std::shared_ptr<const std::vector<Lookup>> run;  // has the call, so it outlasts `then`
         std::future<Worker::Then> then;
     };
     bool prefetch(const std::string& name, std::function<void()> look_up);
