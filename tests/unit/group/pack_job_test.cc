@@ -111,7 +111,9 @@ TEST_CASE_FIXTURE(Packed, "pack job: overdue reads leave out no page") {
     drop_from_cache(File::open_unchecked(path, File::Mode::read).value().fd(), 0, view.bytes());
     Worker worker;
     for (Result<bool> done = false; !done || !*done;) {
-        if (view.reader().begin_step(worker, Nanos(0))) done = job.step(*pack, view, refusal);
+        if (view.reader().is_reading()) continue;
+        view.reader().begin_step(worker, Nanos(0));
+        done = job.step(*pack, view, refusal);
         REQUIRE((done.ok() || view.reader().overdue_since()));
     }
     view.reader().end_step();
