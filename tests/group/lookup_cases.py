@@ -150,13 +150,15 @@ def page_out(process, path):
 
 
 @case
-def the_scan_of_a_disk_that_stands_still_holds_up_no_other_on_either_node(lab):
-    server = disk_behind_fuse(lab, 'disk')
-    [(os.makedirs(f'disk/{node}'), lab.mount(f'{node}/eu', '--bind', f'disk/{node}')) for node in 'ab']
-    create('a/eu/y.db'), start_with(lab, 'eu/*.db'), evict('a/eu/.group-part', 0), evict('b/eu/.group-part', 0)
-    with stopped(server):
-        commits_until(lab, lambda: 'eu/ hangs' in lab.problems('a') and 'eu/ hangs' in lab.problems('b'), SCAN + 20)
-    run('a/eu/y.db', 'INSERT INTO t VALUES(1)'), shows('b/eu/y.db', 1), eventually(lambda: not lab.problems('a') + lab.problems('b'))
+def a_hanging_scan_of_a_second_disk_holds_up_no_other_on_either_node(lab):
+    """A real disk that stands still for a minute would stop each sync of this machine."""
+    os.mkdir('b'), lab.small_disk('a/eu'), lab.small_disk('b/eu'), create('a/eu/y.db')
+    with lab.failing_disk(OWN_READS_HANG='hang'):
+        start_with(lab, 'eu/*.db')
+    os.symlink('eu/.group-part', 'hang')
+    commits_until(lab, lambda: 'eu/ hangs' in lab.problems('a') and 'eu/ hangs' in lab.problems('b'), SCAN + 20)
+    os.remove('hang'), run('a/eu/y.db', 'INSERT INTO t VALUES(1)'), shows('b/eu/y.db', 1)
+    eventually(lambda: not lab.problems('a') + lab.problems('b'))
 
 
 @case

@@ -39,7 +39,7 @@ if(TARGET manual)
     set_tests_properties(group_${name} PROPERTIES LABELS script TIMEOUT 1800)
   endforeach()
   add_test(NAME group_basics COMMAND ${CMAKE_SOURCE_DIR}/tests/group/cases ${CMAKE_BINARY_DIR}
-           a_hanging_stat_of_a_new a_frozen_disk_of_a_primary
+           a_hanging_stat_of_a_new
            every_page_size a_commit_that_waits a_fence_stops_all a_rotation a_discarded_migration
            spilled_savepoint overlapping_commits_let a_backlog_behind steady_writers_lock
            without_its_wals_follows a_split_moves costs_a_voter_no_commit
