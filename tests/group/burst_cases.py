@@ -93,6 +93,7 @@ def a_new_wal_after_a_large_commit_has_no_file_read_whole(lab):
     with lab.write_lock('a/x.db', byte=123):  # as a checkpoint does
         db.execute('INSERT INTO ballast VALUES(randomblob(3000000))')
         eventually(lambda: lab.databases('a')['with_problem']), lab.nodes['a'].send_signal(signal.SIGSTOP)
+        os.waitpid(lab.nodes['a'].pid, os.WUNTRACED)  # until then, the packer could still take that lock
     eventually(lambda: db.execute('PRAGMA wal_checkpoint(RESTART)').fetchall()[0][0] == 0)
     db.execute('INSERT INTO ballast VALUES(randomblob(50000))')  # overwrites the first frames
     insert(db, 2), lab.nodes['a'].send_signal(signal.SIGCONT), shows('b/x.db', 1, 2)
