@@ -229,7 +229,8 @@ def applied_commits_do_not_each_wait_for_the_list_of_a_late_crowd(lab):
         create('a/x.db'), lab.cluster(), lab.kill('a'), (carried := relay(lab, 'b')), lab.start('a'), lab.streams('a')
     os.symlink('b/*.db', 'hang'), [os.remove(path) for path in paths], eventually(lambda: lab.databases('b')['pending'] == CROWD)
     insert(db := lab.waiting('a/x.db', 'applied:1'), 0), carried.clear(), db.executescript('INSERT INTO t VALUES(1);' * 100)
-    assert sum(carried) < 100 * CROWD * 4 and len(values('b/x.db')) == 101
+    assert len(values('b/x.db')) == 101
+    assert sum(carried) < 100 * CROWD * 4, sum(carried)
 
 
 @case
