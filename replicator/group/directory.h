@@ -26,7 +26,6 @@ struct FileStamp {
 
 // As list_directory(), without subdirectories: they are no databases, even if a pattern matches.
 Result<std::vector<std::string>> list_without_directories(const std::string& path);
-void prefetch_listing(const std::string& path);  // much faster than a listing, if it is cached
 // invalid: it is a link, or no regular file.
 Result<FileStamp> stamp_of(const std::string& path);
 // The same for a path below `directory`, which spares the kernel the walk to it.

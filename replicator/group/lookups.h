@@ -44,8 +44,8 @@ class Lookups {
     // True: the kernel has just cached the names that a look at this database needs.
     // False: the name waits; ask again.
     bool prefetch_file(const std::string& name);
-    // The same for a listing on another disk than the pack's. take_postponed() returns the
-    // directories that got false.
+    // The same for a listing. A directory on the pack's disk gets true without a lookup.
+    // take_postponed() returns the directories that got false.
     bool prefetch_directory(const std::string& directory);
     bool has_postponed() const { return !postponed_.empty(); }
     NameSet take_postponed() { return std::exchange(postponed_, {}); }
@@ -64,7 +64,7 @@ class Lookups {
         std::string name;
         Disk disk = kDiskOfPack;
         Instant since;
-        std::shared_ptr<const std::vector<Lookup>> run;  // has the call, so it outlasts `then`
+        std::shared_ptr<const std::vector<Lookup>> batch;  // owns the call; outlasts `then`
         std::future<Worker::Then> then;
     };
     bool prefetch(const std::string& name, std::function<void()> look_up);
@@ -80,7 +80,7 @@ class Lookups {
     NameSet postponed_;
 };
 
-// An assumption: the kernel drops a used name sooner only if memory is about to run out.
+// The packer assumes that the kernel caches a used name for this long.
 inline constexpr Nanos kNameStaysCached = std::chrono::seconds(5);
 
 }  // namespace tanist

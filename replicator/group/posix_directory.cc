@@ -1,4 +1,3 @@
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/inotify.h>
 #include <sys/resource.h>
@@ -75,14 +74,6 @@ Result<std::vector<std::string>> list_without_directories(const std::string& pat
     if (failed) return list_directory(path);  // for its error
     std::ranges::sort(names);
     return names;
-}
-
-void prefetch_listing(const std::string& path) {
-    DIR* const directory = ::opendir(path.c_str());
-    if (directory == nullptr) return;
-    while (::readdir(directory) != nullptr) {
-    }
-    ::closedir(directory);
 }
 
 Result<FileStamp> stamp_of(const std::string& path) { return stamp_at(AT_FDCWD, path); }
