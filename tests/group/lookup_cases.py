@@ -157,6 +157,8 @@ def a_hanging_scan_of_a_second_disk_holds_up_no_other_on_either_node(lab):
         start_with(lab, 'eu/*.db')
     os.symlink('eu/.group-part', 'hang')
     commits_until(lab, lambda: 'eu/ hangs' in lab.problems('a') and 'eu/ hangs' in lab.problems('b'), SCAN + 20)
+    insert(db := lab.connect('a/x.db'), 7), lab.must('backup', 'a', 'copy')
+    assert values('copy/x.db')[-1] == 7 and values('copy/eu/y.db') == []
     os.remove('hang'), run('a/eu/y.db', 'INSERT INTO t VALUES(1)'), shows('b/eu/y.db', 1)
     eventually(lambda: not lab.problems('a') + lab.problems('b'))
 
