@@ -4,10 +4,10 @@
 #include <filesystem>
 
 #include "replicator/group/mounts.h"
+#include "replicator/group/packed_pages.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
-#include "replicator/os/random.h"
 #include "replicator/shm/outdated_schemas.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sync/cached_schema.h"
@@ -24,51 +24,6 @@ constexpr Nanos kCopyPatience = 500ms;  // SQLite's readers open a file for writ
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
 constexpr uint32_t kWholeWriteBytesMax = 4096;  // no kill divides a write within one page of memory
-
-class PackedPages final : public PageSource {
-  public:
-    // `target` reads the file that gets the pages.
-    PackedPages(Pack& pack, const PackedFile& file, PageList pages, LastChanges::Read target)
-        : pack_(pack), file_(file), pages_(std::move(pages)), target_(std::move(target)) {}
-    uint32_t page_count() const override { return static_cast<uint32_t>(pages_.size()); }
-    uint32_t page_bytes() const override { return file_.page_bytes; }
-    uint32_t db_pages() const override { return file_.pages; }
-    Result<Pgno> page(uint32_t index, MutableBytes image) override {
-        TANIST_TRY(pack_.read(file_, pages_[index], image));
-        if (pages_[index] == 1) TANIST_TRY(keep_change_counter(image, target_));
-        hashes_.push_back(LastChanges::hash_of(pages_[index], image));
-        return Pgno(pages_[index]);
-    }
-    const std::vector<PageHash>& hashes() const { return hashes_; }  // of the pages that were read
-
-  private:
-    Pack& pack_;
-    const PackedFile file_;
-    const PageList pages_;
-    const LastChanges::Read target_;
-    std::vector<PageHash> hashes_;
-};
-
-// A whole WAL with one commit.
-Result<Bytes> make_wal(PageSource& source) {
-    const uint32_t count = source.page_count();
-    Bytes wal(wal_frame_offset(count + 1, source.page_bytes()));
-    const uint64_t random = random_u64();
-    WalHeader header;
-    header.page_bytes = source.page_bytes();
-    header.salt = {static_cast<uint32_t>(random >> 32), static_cast<uint32_t>(random)};
-    WalChecksum sum = encode_wal_header(header, MutableBytes(wal).first(kWalHeaderBytes));
-    for (uint32_t i = 0; i < count; ++i) {
-        const auto frame = MutableBytes(wal).subspan(wal_frame_offset(i + 1, source.page_bytes()));
-        const MutableBytes image = frame.subspan(kWalFrameHeaderBytes, source.page_bytes());
-        const Pgno pgno = TANIST_TRY(source.page(i, image));
-        if (pgno == Pgno(1)) set_replica_page_1(image);
-        encode_wal_frame_header(pgno, i + 1 == count ? source.db_pages() : 0, header.salt,
-                                header.big_endian_checksums, image, sum,
-                                frame.first(kWalFrameHeaderBytes));
-    }
-    return wal;
-}
 
 // A saved copy is synced, and thousands of databases may be deleted or replaced at once.
 bool may_save(uint64_t bytes_max) { return bytes_max == UINT64_MAX; }
@@ -321,7 +276,7 @@ Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const 
     if (!file) return false;
     const auto read = [&](auto... page) { return file->read_at(page...); };
     PackedPages source(pack, packed, pages, read);
-    const Bytes frames = TANIST_TRY(make_wal(source));
+    const Bytes frames = TANIST_TRY(source.make_wal());
     if (!try_lock(*file, kDatabaseLocks, LockKind::exclusive) || !is_untouched()) return false;
     const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
     const bool resizes = bytes != known_.place.stamp.bytes;
