@@ -146,10 +146,15 @@ Status write_new_file(const std::string& path, bool synced,
     const std::string unfinished = unfinished_path(path);
     TANIST_TRY(remove_path(unfinished));
     File file = TANIST_TRY(File::open(unfinished, File::Mode::create_new));
+    std::error_code absent;
+    const bool replaces = exists(std::filesystem::symlink_status(path, absent));
     Status done = fill(file);
     if (done && synced) done = file.sync_data();
+    // The connection that has made that file would delete the WAL of this one.
+    if (done && !replaces && path_exists(path))
+        done = Error{Errc::busy, "a program has made " + path + " meanwhile"};
     if (done) done = remove_wal_of(path);
-    if (done) done = rename_path(unfinished, path);
+    if (done) done = (replaces ? rename_path : rename_to_new)(unfinished, path);
     if (!done) TANIST_TRY(remove_path(unfinished));
     return done && synced ? sync_directory(directory_of(path)) : done;
 }

@@ -12,6 +12,7 @@
 namespace tanist {
 
 // Fills a file at unfinished_path(), and puts it in the place of any database at `path`.
+// A file that appears there meanwhile stays, and the call fails.
 Status write_new_file(const std::string& path, bool synced,
                       const std::function<Status(File&)>& fill);
 std::string unfinished_path(const std::string& path);
