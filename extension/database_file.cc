@@ -233,6 +233,14 @@ bool DatabaseFile::follows_pack() const {
     return tanist::follows_pack(layout, name_in_group, &not_behind_in);
 }
 
+bool DatabaseFile::is_left_behind() {
+    if (role() != Role::primary || !follows_pack()) return false;
+    if (path_exists(layout.follows()) || !follows_pack()) return false;  // that file may just go
+    last_error = opened_as + " lacks commits, and cannot be read yet; see: tanist status";
+    log_with_code(SQLITE_NOTICE, last_error);
+    return true;
+}
+
 bool DatabaseFile::group_pauses() const {
     if (!in_group()) return false;
     if (follows_pack()) return true;

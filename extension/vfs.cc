@@ -156,6 +156,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     } else if (level <= SQLITE_LOCK_RESERVED && is_outdated(db, real_of(file))) {
         return SQLITE_READONLY_DBMOVED;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
+        if (guarded(true, [&] { return db.is_left_behind(); })) return SQLITE_BUSY;
         db.without_wal = guarded(kUnreplicated, [&] { return turn_to_wal(db, real_of(file)); });
     } else if (level == SQLITE_LOCK_RESERVED) {
         return guarded(kUnreplicated, [&] { return begin_without_wal(db, real_of(file)); });

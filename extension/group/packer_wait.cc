@@ -38,7 +38,7 @@ PackQuestion DatabaseFile::ask_packer(bool release) {
 
 void DatabaseFile::wait_for_packer(PackerWait why) {
     if (!in_group() || !active || role() != Role::primary || !is_needed(*this, why) ||
-        !engine_answers() || engine_sign(*control) == EngineSign::gone)
+        !engine_answers() || engine_sign(*control) == EngineSign::gone || follows_pack())
         return;
     const Result<FileStat> found = stat_path(opened_as);
     const Result<FileStat> log = stat_path(opened_as + "-wal");

@@ -38,6 +38,7 @@ constexpr uint64_t kEpochMax = 1ull << 62;       // files store epochs as signed
 // Groups.
 constexpr size_t kNameBytesMax = 200;           // leaves room for prefixes within a file name
 constexpr uint64_t kLargeFileBytes = 4u << 20;  // a larger file takes long to read whole
+constexpr uint64_t kHugeWorkBytes = 64u << 20;  // a promotion waits for no more work on one file
 
 // Periods.
 constexpr auto kHeartbeatEvery = 250ms;       // from the primary, if nothing else was sent

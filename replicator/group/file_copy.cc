@@ -26,7 +26,11 @@ constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanw
 constexpr uint32_t kWholeWriteBytesMax = 4096;  // no kill divides a write within one page of memory
 
 // A saved copy is synced, and thousands of databases may be deleted or replaced at once.
-bool may_save(uint64_t bytes_max) { return bytes_max == UINT64_MAX; }
+bool may_save(const std::string& path, uint64_t bytes_max) {
+    if (bytes_max <= limits::kLargeFileBytes) return false;
+    const Result<FileStat> file = stat_path(path);
+    return !file || file->bytes <= bytes_max;
+}
 
 bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
@@ -42,6 +46,12 @@ bool has_lost_header(const std::string& path) {
 bool is_locked_by_program(const std::string& path) {
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
     return file && lock_on(*file, kDatabaseLocks) != LockKind::none;
+}
+
+// The first look at such a file reads its whole WAL, and writes it back.
+bool has_left_over_wal(const std::string& path, uint64_t bytes_min) {
+    const Result<FileStat> wal = stat_path(path + "-wal");
+    return wal && wal->bytes > bytes_min && !is_locked_by_program(path);
 }
 
 Error written_by_other(const std::string& path) {
@@ -113,6 +123,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     }
     if (wal_backlog_bytes() > bytes_max) return false;
     close();
+    if (has_left_over_wal(path_, bytes_max)) return false;
     // The stamp of the repair could cover the rest of a copy.
     if (boot_now() < awaits_copy_until_ && is_being_written(path_)) return written_by_other(path_);
     if (!found && !refuse_inner_group(layout_.root(), name_)) return true;  // it is that group's
@@ -175,6 +186,8 @@ Result<bool> FileCopy::needs_saving(Pack& pack, const PackedFile& packed) const 
 // Returns whether the file has the mark. It gets the mark only after it was saved, so that a crash
 // in between does not end the doubt.
 Result<bool> FileCopy::refresh(FileView& view) {
+    if (interrupted_ != nullptr) view.interrupt_at(*interrupted_);
+    if (!awaits_copy_) view.await_no_copy();
     Status viewed = view.refresh();
     if (viewed && is_write_protected(path_)) {
         let_owner_write(path_);
@@ -195,7 +208,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (!viewed || view.page_bytes() != packed.page_bytes) {
         const bool is_absent = !viewed && viewed.error().code == Errc::not_found;
         if (!viewed && !is_absent && !is_no_database(viewed.error())) return viewed.error();
-        if (packed.pages > bytes_max / packed.page_bytes || (!is_absent && !may_save(bytes_max)))
+        if (packed.pages > bytes_max / packed.page_bytes || (!is_absent && !may_save(path_, bytes_max)))
             return false;
         view.close();
         const bool was_ours =
@@ -218,7 +231,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
     if (std::ranges::count(differing, 1u) == 0 && TANIST_TRY(has_lower_counter(view, pack, packed)))
         differing.insert(differing.begin(), 1);
-    if (saves && !is_equal && !may_save(bytes_max)) return false;
+    if (saves && !is_equal && !may_save(path_, bytes_max)) return false;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
     // If one of the next steps failed after save(), each retry would save again.
     if (!*viewed && view.is_open()) TANIST_TRY(view.keep());  // the mark needs a connection
@@ -350,6 +363,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
     const uint32_t live_frames = TANIST_TRY(handle_->header()).value_or(WalIndexHeader{}).max_frame;
+    allow_interruption(uint64_t{live_frames} * packed.page_bytes);
     const uint64_t room = TANIST_TRY(room_to_commit(path_, packed, pages.size(), live_frames));
     TANIST_TRY(check_room(path_, room, directory_of(path_)));
     PackedPages source(pack, packed, std::move(pages),
@@ -420,11 +434,18 @@ bool FileCopy::has_long_write_back(uint64_t bytes_max) {
            bytes_to_write_back() > bytes_max;
 }
 
+// A short checkpoint goes on, because an interrupted one costs a comparison of the whole file.
+void FileCopy::allow_interruption(uint64_t wal_bytes) {
+    if (interrupted_ != nullptr && wal_bytes > limits::kHugeWorkBytes)
+        handle_->interrupt_checkpoints_at(*interrupted_);
+}
+
 // On a full disk, the WAL still has each page that the checkpoint has written. Any other failure
 // may come from another program's write, so the stamp stays, and the next update() compares the
 // file.
 bool FileCopy::write_back(uint64_t bytes_max) {
     FilePlace& place = known_.place;
+    allow_interruption(wal_backlog_bytes());
     if (!handle_ || place.backfilled == place.wal.max_frame || !is_untouched()) return true;
     if (wal_backlog_bytes() > bytes_max) {
         // SQLite sorts the whole backlog before it finds that a reader allows nothing.
@@ -512,7 +533,7 @@ Status FileCopy::replace(Pack& pack, const PackedFile& packed, const std::string
 Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     FileView view(api_, path_);
     const Result<bool> marked = refresh(view);
-    if (marked && !may_save(bytes_max)) return false;
+    if (marked && !may_save(path_, bytes_max)) return false;
     view.close();
     const bool is_headless = !marked && is_no_database(marked.error()) && has_lost_header(path_);
     // A user's copy of a database has the mark, too. The count reads all changes, so it comes last.

@@ -22,12 +22,16 @@ class FileCopy {
     ~FileCopy() { close(); }
 
     // False: that needs more than `bytes_max` of work, and was not done. Saving the former file
-    // exceeds any limit but UINT64_MAX.
+    // exceeds limits::kLargeFileBytes.
     Result<bool> update(Pack& pack, uint64_t bytes_max);
     // Whether these pages equal the pack's. Changes nothing.
     Result<bool> has_pages(Pack& pack, const PackedFile& packed, const PageList& pages);
     // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
+    // As FileView::interrupt_at(), for saves and write-backs.
+    void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
+    // For a primary, whose programs wait with the file open: see FileView::await_no_copy().
+    void await_no_copy() { awaits_copy_ = false; }
     const KnownFile& known() const { return known_; }
     // True: update() will likely read the whole file. An open file's stamp is not checked.
     bool needs_comparison() const {
@@ -38,7 +42,7 @@ class FileCopy {
     bool is_open() const { return handle_ != nullptr; }
     // True: update() should wait, so that the WAL can restart. Ask again soon.
     bool waits_for_readers(Nanos longest, uint64_t bytes_max);
-    // The bytes of the WAL that the file lacks. close() writes them back, whatever their number.
+    // The bytes of the WAL that the file lacks. close() writes them back.
     uint64_t wal_backlog_bytes() const;
     // True: the readers allow a write-back of more than `bytes_max`, and none has failed just now.
     bool has_long_write_back(uint64_t bytes_max);
@@ -58,6 +62,7 @@ class FileCopy {
                  uint64_t bytes_max);
     Result<bool> write_closed(Pack& pack, const PackedFile& packed, const PageList& pages);
     uint64_t bytes_to_write_back();
+    void allow_interruption(uint64_t wal_bytes);
     Status record_wal();
     Status record_changes(Pack& pack, const PackedFile& packed, const std::vector<PageHash>& pages);
     void record_state(const PackedFile& packed, const FilePlace& place);
@@ -79,6 +84,8 @@ class FileCopy {
     bool doubted_;
     bool did_not_fit_ = false;  // the last new file has filled the disk
     bool avoids_connection_ = false;
+    bool awaits_copy_ = true;
+    const std::atomic<bool>* interrupted_ = nullptr;
     RestartWait restart_wait_;
     Instant write_back_failed_at_;
     Instant awaits_copy_until_;

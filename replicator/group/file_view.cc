@@ -200,7 +200,8 @@ Status FileView::read_file_state(LockKind users) {
         // A recovery would take the part that has arrived for the whole.
         const bool is_short = uint64_t{load_be32(&header[28])} * page_bytes_ > place_.stamp.bytes;
         if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
-            (is_short && is_open_for_writing(file_.fd())) || may_be_half_restored(file_.fd()))
+            (is_short && awaits_copy_ && is_open_for_writing(file_.fd())) ||
+            may_be_half_restored(file_.fd()))
             return refused(path_ +
                            " is still being copied here, or a program writes it without SQLite's "
                            "-shm, as through a FUSE mount");
@@ -408,8 +409,10 @@ Status FileView::check() {
 }
 
 Status FileView::copy_to(File& out, const PageList& pages) {
+    const bool may_end = interrupted_ != nullptr && bytes() > limits::kHugeWorkBytes;
     Bytes image(page_bytes_);
     for (const uint32_t pgno : pages) {
+        if (may_end && interrupted_->load()) return interrupted_update();
         TANIST_TRY(read(pgno, image));
         TANIST_TRY(out.write_at(uint64_t{pgno - 1} * page_bytes_, image));
     }

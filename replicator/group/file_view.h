@@ -54,6 +54,13 @@ class FileView {
     FileView(const FileView&) = delete;
     ~FileView() { close(); }
 
+    // While `flag` is set, copy_to() and close() do no work above limits::kHugeWorkBytes. The copy
+    // is then busy, and the WAL stays as after a kill. The flag must outlive this object.
+    void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
+    // After an unfinished checkpoint, a file is shorter than its header says. If a program has it
+    // open without a lock, that looks like a running copy. This call allows a recovery then.
+    void await_no_copy() { awaits_copy_ = false; }
+
     Status refresh();
     // Also pins an open file, and recovers what a killed program left.
     Status refresh_steadily();
@@ -198,6 +205,8 @@ class FileView {
     std::future<Result<std::unique_ptr<SqliteHandle>>> recovery_;
     std::future<void> write_back_;
     Result<FileStat> closed_file_ = FileStat{};  // by begin_close()
+    const std::atomic<bool>* interrupted_ = nullptr;
+    bool awaits_copy_ = true;
     bool pinned_ = false;
     enum class Held { nothing, wal, file } held_ = Held::nothing;
 

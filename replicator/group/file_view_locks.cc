@@ -247,10 +247,13 @@ void FileView::close() {
     if (may_write_back && connection_->checkpoint_passive() && wal_.is_in_place() && !is_shared())
         static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
     if (connection_ && is_shared()) connection_->checkpoint_at_close(false);  // after a lost lock
+    const uint64_t wal_bytes = uint64_t{place_.wal.max_frame} * page_bytes_;
+    if (connection_ && interrupted_ != nullptr && wal_bytes > limits::kHugeWorkBytes)
+        connection_->interrupt_checkpoints_at(*interrupted_);
     // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.
     const bool was_kept = std::exchange(connection_, nullptr) != nullptr;
     if (reader_.is_reading()) return;  // a later close() or the destructor does the rest
-    const bool was_long = uint64_t{place_.wal.max_frame} * page_bytes_ >= limits::kLargeFileBytes;
+    const bool was_long = wal_bytes >= limits::kLargeFileBytes;
     if ((was_kept || was_long) && !wal_.is_in_place() && has_large_size(wal_))
         destroy_in_background(std::exchange(wal_, {}));
     file_.close();

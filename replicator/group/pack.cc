@@ -315,8 +315,7 @@ Result<bool> Pack::get(int64_t key, MutableBytes image, Bytes* base) {
 
 // A staged image is about to replace the base, so its page takes no patch.
 Status Pack::read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base) {
-    if (interrupted_ != nullptr && interrupted_->load())
-        return Error{Errc::busy, "a stop has interrupted the update of a database"};
+    if (interrupted_ != nullptr && interrupted_->load()) return interrupted_update();
     if (base != nullptr) base->clear();
     Result<bool> found = file.merging ? get(-key_of(file.id, pgno), image, nullptr) : false;
     if (found && !*found) found = get(key_of(file.id, pgno), image, base);

@@ -37,6 +37,10 @@ void normalize(PageList& list, uint32_t last);
 // Adds the pages after `after`, up to `last`.
 void add_range(PageList& list, uint32_t after, uint32_t last);
 
+inline Error interrupted_update() {
+    return {Errc::busy, "a stop or a promotion has interrupted the update of a database"};
+}
+
 // A passive checkpoint of the database that `owner` has open.
 Status write_back_safely(const SqliteApi& api, SqliteHandle& owner);
 

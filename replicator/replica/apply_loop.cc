@@ -409,6 +409,7 @@ void ApplyLoop::run() {
     end_sync();
     begin_turn();
     if (applier_ && shared_.promoted.load()) maintain_database(true);
+    if (unpacker_ && shared_.promoted.load()) unpacker_->interrupt();
     apply_pause_ = {};  // no later try comes
     apply_what_is_due();
     unpacker_.reset();

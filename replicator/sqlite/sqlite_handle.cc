@@ -245,11 +245,23 @@ void SqliteHandle::leave_no_wal() {
 }
 
 void SqliteHandle::skip_syncs() {
-    db_methods_ = *db_file_->pMethods;
+    static_cast<sqlite3_io_methods&>(db_methods_) = *db_file_->pMethods;
     wal_methods_ = *wal_file_->pMethods;
     db_methods_.xSync = wal_methods_.xSync = [](sqlite3_file*, int) { return SQLITE_OK; };
     db_file_->pMethods = &db_methods_;
     wal_file_->pMethods = &wal_methods_;
+}
+
+// sqlite3_interrupt() would need another thread that knows how long this connection lives.
+void SqliteHandle::interrupt_checkpoints_at(const std::atomic<bool>& flag) {
+    if (std::exchange(db_methods_.interrupted, &flag) != nullptr) return;
+    static_cast<sqlite3_io_methods&>(db_methods_) = *db_file_->pMethods;
+    db_methods_.real_write = db_methods_.xWrite;
+    db_methods_.xWrite = [](sqlite3_file* file, const void* data, int bytes, sqlite3_int64 at) {
+        const auto& self = *static_cast<const DatabaseMethods*>(file->pMethods);
+        return self.interrupted->load() ? SQLITE_INTERRUPT : self.real_write(file, data, bytes, at);
+    };
+    db_file_->pMethods = &db_methods_;
 }
 
 Status SqliteHandle::find_files() {

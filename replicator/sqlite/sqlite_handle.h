@@ -63,6 +63,10 @@ class SqliteHandle {
     // Like PRAGMA synchronous=OFF, which would parse the schema. It also covers sync_wal() and
     // sync_db(). Do not combine it with share_exclusive_locks_of().
     void skip_syncs();
+    // While `flag` is set, a checkpoint fails at its next write, and the WAL stays. That includes
+    // the checkpoint of the close. The flag must outlive this handle. Do not combine it with
+    // share_exclusive_locks_of().
+    void interrupt_checkpoints_at(const std::atomic<bool>& flag);
     // Opens and closes a read transaction. This recovers the WAL if needed.
     Status touch();
     // Runs a passive checkpoint. busy: another checkpoint runs. A failed sync calls
@@ -137,7 +141,10 @@ class SqliteHandle {
     uint32_t held_shared_ = 0;
     std::atomic<uint32_t> held_exclusive_ = 0;
     std::unique_ptr<SharedLocks> shared_locks_;
-    sqlite3_io_methods db_methods_{};  // both for skip_syncs()
+    struct DatabaseMethods : sqlite3_io_methods {
+        decltype(xWrite) real_write = nullptr;
+        const std::atomic<bool>* interrupted = nullptr;
+    } db_methods_{};  // for skip_syncs() and interrupt_checkpoints_at()
     sqlite3_io_methods wal_methods_{};
 };
 

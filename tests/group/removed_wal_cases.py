@@ -177,7 +177,7 @@ def promote_beside_reader(lab, *ends, then=lambda: None):
     [os.remove('b/x.db' + end) for end in ends], then(), lab.fail_over(), lab.start('a')
     (db := lab.waiting('b/x.db')).execute('PRAGMA busy_timeout=0')
     assert failure(db, 'INSERT INTO t VALUES(9)') == sqlite3.SQLITE_BUSY
-    eventually(lambda: f'process {reader.pid} ' in str(lab.databases('b')))
+    values('b/x.db'), eventually(lambda: f'process {reader.pid} ' in str(lab.databases('b')))
     reader.communicate(), goes_on_with_all_commits(lab, 'b', 'a')
 
 

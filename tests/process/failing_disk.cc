@@ -9,6 +9,7 @@
 //   SQLite calls pwrite64. $TANIST_OWN_WRITES_HANG is for pwrite, which Tanist calls.
 //   With $TANIST_CLOSES_HANG a close waits. The path of a deleted file ends in " (deleted)".
 //   With $TANIST_OWN_WRITES_ARE_SLOW that pwrite takes 200 ms.
+//   $TANIST_WRITES_ARE_SLOW does the same for pwrite64.
 //   With $TANIST_OWN_READS_HANG a pread waits. With $TANIST_STATS_ARE_SLOW a statx takes 50 ms.
 //   With $TANIST_STATS_HANG a statx waits.
 //   With $TANIST_READS_TEAR the process stops in a pread, after the headers of a wal-index.
@@ -163,6 +164,7 @@ extern "C" ssize_t preadv2(int fd, const iovec* pieces, int, off_t offset, int) 
 
 extern "C" ssize_t pwrite64(int fd, const void* in, size_t count, off_t offset) {
     while (is_ordered("TANIST_WRITES_HANG", path_of(fd))) ::usleep(1000);
+    if (is_ordered("TANIST_WRITES_ARE_SLOW", path_of(fd))) ::usleep(200000);
     return real(pwrite64, "pwrite64")(fd, in, count, offset);
 }
 

@@ -130,6 +130,7 @@ class Packer {
         Error failure;
         int broken_reads = 0;                  // jobs that were dropped since
         int damaged_tries = 0;                 // that met damage in the pack since
+        int writing_updates = 0;               // of a file that is behind
         bool releases = false;                 // see PackRequest
         bool began_write_back = false;         // since the last commit
         bool is_written_back = false;          // that had ended before the last look
@@ -210,6 +211,7 @@ class Packer {
     Status find_renames();
     // packer_catch_up.cc
     Result<bool> check_readers(const std::string& name);
+    bool has_settled(const std::string& name, bool is_unwritten);
     Result<bool> prepare_catch_up(const std::string& name, bool doubted);
     Result<bool> catch_up(const std::string& name);
     // packer_file.cc
@@ -308,7 +310,7 @@ class Packer {
         std::string name;
         int64_t tag = 0;  // of its packed state
         KnownFile known;  // belongs to the thread of `outcome`
-        std::future<Status> outcome;
+        std::future<Result<bool>> outcome;
     } long_catch_up_;
     struct {
         std::future<UsersOfRemovedWals> outcome;

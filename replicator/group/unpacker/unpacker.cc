@@ -146,18 +146,20 @@ void Unpacker::save_differing() {
 Status Unpacker::finish() {
     end_long_work(Wait::yes);
     for (auto& [name, behind] : behind_) behind.due = {};
-    round({}, UINT64_MAX);
+    round({}, limits::kHugeWorkBytes);
     const Instant give_up = boot_now() + kLockedFilePatience;
-    while (!pack_ || !behind_.empty()) {
+    const auto is_huge = [](const auto& one) { return one.second.is_long; };
+    while (!pack_ || !std::ranges::all_of(behind_, is_huge)) {
         if (boot_now() >= give_up) return failure_;
         pause_for(kLongWorkPoll);
-        round({}, UINT64_MAX);
+        round({}, limits::kHugeWorkBytes);
     }
     ledger_.save();
     return ok_status();
 }
 
 Status Unpacker::hand_over() {
+    interrupt();
     if (const Status finished = finish(); !pack_) return finished;
     close_all();
     const bool singly = ledger_.size() <= kFilesSyncedSingly;
@@ -174,7 +176,7 @@ Status Unpacker::hand_over() {
     }
     for (const auto& [name, known] : ledger_.files()) {
         if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
-            (singly && !sync_database(layout_.path_of(name))))
+            (singly && !behind.contains(name) && !sync_database(layout_.path_of(name))))
             failed.insert(name);
         if (has_readers_of_lost_wal(layout_.path_of(name), users)) behind.insert(name);
     }

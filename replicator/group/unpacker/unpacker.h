@@ -5,7 +5,7 @@
 //
 // No file may delay another one. So the apply thread only decides, and tasks on other threads read
 // and write the files. It waits for a short task, unless that task becomes overdue. A task that is
-// known to be long gets one of two further threads. Calls that must finish all files use no thread.
+// known to be long gets one of two further threads. A promotion uses no thread.
 #pragma once
 
 #include <future>
@@ -40,7 +40,10 @@ class Unpacker {
     // Compares every page of every file with the pack, in short steps between commits.
     // Layout::differing() names each file that differs, until a later comparison finds it equal.
     void compare_all();
+    // Ends long work early, so that the destructor waits for no huge file. Call it for a promotion.
+    void interrupt() { interrupted_.store(true); }
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
+    // A file that needs more than limits::kHugeWorkBytes of work is left to the packer.
     // Layout::behind() names the files that are not equal to the pack, or may not stay so.
     Status hand_over();
 
@@ -89,9 +92,9 @@ class Unpacker {
     static constexpr Nanos kLockedFilePatience = 1s;
     static constexpr size_t kTasksAtOnce = 32;  // share one wake-up of the worker
 
-    bool does_all() const { return bytes_max_ == UINT64_MAX; }
+    bool does_all() const { return bytes_max_ > limits::kLargeFileBytes; }
     void round(Lsn applied, uint64_t bytes_max);
-    Status finish();  // an error names a file that is not equal to the pack
+    Status finish();  // an error names a file that fails
     Status unpack(Lsn applied);
     Status begin_to_follow();
     Status restore_own_files() const;
@@ -139,6 +142,7 @@ class Unpacker {
     const Layout layout_;
     Control& control_;
     const size_t open_max_;
+    std::atomic<bool> interrupted_{false};
     Ledger ledger_;
     std::shared_ptr<Pack> pack_;  // null after an error
     std::optional<DirectoryWatch> watch_;

@@ -54,10 +54,12 @@ Result<bool> update_copy(FileCopy& copy, Pack& pack, uint64_t bytes_max, bool cl
 
 // Runs beside the rounds, so it needs its own connection to the pack.
 Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCopy& copy,
-                              Nanos for_readers, bool closes) {
+                              Nanos for_readers, bool closes,
+                              const std::atomic<bool>& interrupted) {
     copy.write_back(UINT64_MAX);
-    if (copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
+    if (interrupted.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
+    pack->interrupt_at(interrupted);
     return update_copy(copy, *pack, UINT64_MAX, closes);
 }
 
@@ -177,7 +179,10 @@ void Unpacker::report_long_work() {
 // A new copy joins `open_` only after its task, which may never begin.
 std::shared_ptr<FileCopy> Unpacker::copy_of(const std::string& name) {
     if (const auto open = open_.find(name); open != open_.end()) return open->second.copy;
-    return std::make_shared<FileCopy>(api_, layout_, name, ledger_.get(name), is_doubted(name));
+    auto copy =
+        std::make_shared<FileCopy>(api_, layout_, name, ledger_.get(name), is_doubted(name));
+    copy->interrupt_at(interrupted_);
+    return copy;
 }
 
 Status Unpacker::update(const std::vector<std::string>& names, Queue queue, Instant until) {
@@ -278,7 +283,8 @@ void Unpacker::begin_long_update(std::vector<std::string> names) {
         std::vector<Result<bool>> done;
         const Instant end = boot_now() + kUnpackLongest;
         for (const auto& copy : copies) {
-            done.push_back(update_at_length(api_, layout_, *copy, for_readers, closes));
+            done.push_back(
+                update_at_length(api_, layout_, *copy, for_readers, closes, interrupted_));
             if (boot_now() >= end) break;  // a new database may need one of these names
         }
         return [this, names, copies, done] {
