@@ -208,7 +208,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (!viewed || view.page_bytes() != packed.page_bytes) {
         const bool is_absent = !viewed && viewed.error().code == Errc::not_found;
         if (!viewed && !is_absent && !is_no_database(viewed.error())) return viewed.error();
-        if (packed.pages > bytes_max / packed.page_bytes || (!is_absent && !may_save(path_, bytes_max)))
+        if (packed.pages > bytes_max / packed.page_bytes ||
+            (!is_absent && !may_save(path_, bytes_max)))
             return false;
         view.close();
         const bool was_ours =

@@ -34,16 +34,18 @@ Result<bool> is_equal(FileView& view, Pack& pack, const PackedFile& packed,
 }
 
 // The unpacker saves each of these files when it has room, and the other databases follow
-// meanwhile. Returns the files whose state only the pack has.
+// meanwhile. Returns the files whose state only the pack has, and those of at most `bytes_min`.
 Result<PackedFiles> doubt_equal_files(const SqliteApi& api, const Layout& layout, Pack& pack,
-                                      const PackedFiles& files) {
+                                      const PackedFiles& files, uint64_t bytes_min) {
     const Ledger ledger(layout);
     NameSet doubted = TANIST_TRY(read_doubted(layout));
     PackedFiles rest;
     for (const auto& [name, packed] : files) {
         FileView view(api, layout.path_of(name));
-        if (const Result<bool> equal = is_equal(view, pack, packed, ledger.get(name));
-            equal && *equal)
+        const bool may_wait = uint64_t{packed.pages} * packed.page_bytes > bytes_min;
+        const Result<bool> waits =
+            may_wait ? is_equal(view, pack, packed, ledger.get(name)) : false;
+        if (waits && *waits)
             doubted.insert(name);
         else
             rest.emplace(name, packed);
@@ -51,7 +53,9 @@ Result<PackedFiles> doubt_equal_files(const SqliteApi& api, const Layout& layout
     TANIST_TRY(check_room_for(layout, rest));
     // After the sync, no pack can repair these files.
     for (const auto& [name, packed] : files) {
-        if (!rest.contains(name)) TANIST_TRY(sync_database(layout.path_of(name)));
+        if (rest.contains(name)) continue;
+        TANIST_TRY(sync_database(layout.path_of(name)));
+        TANIST_TRY(sync_directory(directory_of(layout.path_of(name))));
     }
     TANIST_TRY(write_names(layout.doubted(), doubted));
     return rest;
@@ -97,8 +101,10 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout,
         PackedFiles files;
         for (const std::string& name : names)
             files[name] = TANIST_TRY(pack->find(name)).value_or(PackedFile{});
-        if (diverged.is_cut && !is_copied && !check_room_for(layout, files, kSyncSpareBytes))
-            files = TANIST_TRY(doubt_equal_files(api, layout, *pack, files));
+        const uint64_t saved_now =
+            check_room_for(layout, files, kSyncSpareBytes) ? limits::kHugeWorkBytes : 0;
+        if (diverged.is_cut && !is_copied)
+            files = TANIST_TRY(doubt_equal_files(api, layout, *pack, files, saved_now));
         return save_files(layout, *pack, files, deleted, unfinished);
     };
     // A failed attempt is repeated, so it must leave no copy behind.

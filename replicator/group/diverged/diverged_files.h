@@ -20,8 +20,8 @@ struct DivergedPack {
 };
 
 // Copies at least the databases that those transactions have changed to Layout::diverged_files().
-// An empty file stands for a deleted one. If room is short and the log is cut, a file that equals
-// the pack is doubted instead. Requires: this process has no connection to a file.
+// An empty file stands for a deleted one. If the log is cut, a file that equals the pack is doubted
+// instead, if it is huge or room is short. Requires: this process has no connection to a file.
 Status save_changed_files(const SqliteApi& api, const Layout& layout, const DivergedPack& diverged);
 // For a replica that has lost its pack: the unpacker saves each database whose state the next pack
 // does not know.

@@ -59,6 +59,7 @@ Unpacker::~Unpacker() {
     end_long_work(Wait::yes);
     close_all();
     ledger_.save();
+    if (pack_) static_cast<void>(save_doubts());  // a doubt that stays costs only a copy
     if (differing_ == differing_saved_) comparison_.keep();
 }
 
@@ -250,14 +251,19 @@ Status Unpacker::unpack(Lsn applied) {
 }
 
 // Only this state of the pack tells whether a file has commits of its own. An absent file has none,
-// so a new replica makes its files in ordinary rounds.
+// so a new replica makes its files in ordinary rounds. A snapshot keeps that state for huge files.
 Status Unpacker::begin_to_follow() {
     end_long_work(Wait::yes);
-    const uint64_t bytes_max = std::exchange(bytes_max_, UINT64_MAX);
+    const uint64_t bytes_max = std::exchange(bytes_max_, limits::kHugeWorkBytes);
     for (const std::string& name : NameSet(backlog_)) {
         if (path_exists(layout_.path_of(name))) TANIST_TRY(update({name}, Queue::rest, {}));
     }
     bytes_max_ = bytes_max;
+    std::vector<std::string> huge;
+    for (const auto& [name, behind] : behind_) {
+        if (behind.is_long) huge.push_back(name);
+    }
+    if (!huge.empty()) begin_long_update(huge, TANIST_TRY(Pack::open_to_read(api_, layout_.db)));
     TANIST_TRY(save_doubts());
     TANIST_TRY(replace_file(layout_.follows(), {}));
     follows_ = true;

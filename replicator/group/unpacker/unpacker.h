@@ -129,7 +129,11 @@ class Unpacker {
     void updated(const std::string& name, std::shared_ptr<FileCopy> copy,
                  const Result<bool>& outcome);
     std::vector<std::string> batch_from(const std::string& name);
-    void begin_long_update(std::vector<std::string> names);
+    // With `snapshot`, all the files get that state of the pack. Otherwise they get the newest one.
+    void begin_long_update(std::vector<std::string> names,
+                           std::shared_ptr<Pack> snapshot = nullptr);
+    Result<bool> update_at_length(FileCopy& copy, std::shared_ptr<Pack> pack, Nanos for_readers,
+                                  bool closes) const;
     Status compare_step();
     void compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
                   bool pack_failed);

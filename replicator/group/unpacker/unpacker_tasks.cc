@@ -52,17 +52,6 @@ Result<bool> update_copy(FileCopy& copy, Pack& pack, uint64_t bytes_max, bool cl
     return failure;
 }
 
-// Runs beside the rounds, so it needs its own connection to the pack.
-Result<bool> update_at_length(const SqliteApi& api, const Layout& layout, FileCopy& copy,
-                              Nanos for_readers, bool closes,
-                              const std::atomic<bool>& interrupted) {
-    copy.write_back(UINT64_MAX);
-    if (interrupted.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
-    const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
-    pack->interrupt_at(interrupted);
-    return update_copy(copy, *pack, UINT64_MAX, closes);
-}
-
 // Returns what is known of the file under its new name. Nothing: it was not renamed. A reader's
 // WAL would stay under the old name, and SQLite would play back a journal of the new name. An idle
 // connection would join the file to the next WAL of the old name.
@@ -275,17 +264,29 @@ std::vector<std::string> Unpacker::batch_from(const std::string& name) {
     return names.empty() ? std::vector{name} : names;
 }
 
-void Unpacker::begin_long_update(std::vector<std::string> names) {
+// Runs beside the rounds, so it needs its own connection to the pack. `pack` may be null. One that
+// has failed may have lost its transaction.
+Result<bool> Unpacker::update_at_length(FileCopy& copy, std::shared_ptr<Pack> pack,
+                                        Nanos for_readers, bool closes) const {
+    copy.write_back(UINT64_MAX);
+    if (interrupted_.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
+    if (!pack || pack->failed()) pack = TANIST_TRY(Pack::open_to_read(api_, layout_.db));
+    pack->interrupt_at(interrupted_);
+    return update_copy(copy, *pack, UINT64_MAX, closes);
+}
+
+void Unpacker::begin_long_update(std::vector<std::string> names, std::shared_ptr<Pack> snapshot) {
     std::vector<std::shared_ptr<FileCopy>> copies;
     for (const std::string& name : names) copies.push_back(copy_of(name));
-    auto then = run_in_background([this, names, copies, for_readers = for_readers_,
+    auto then = run_in_background([this, names, copies, snapshot = std::move(snapshot),
+                                   for_readers = for_readers_,
                                    closes = open_.size() > open_max_]() -> Worker::Then {
         std::vector<Result<bool>> done;
         const Instant end = boot_now() + kUnpackLongest;
         for (const auto& copy : copies) {
-            done.push_back(
-                update_at_length(api_, layout_, *copy, for_readers, closes, interrupted_));
-            if (boot_now() >= end) break;  // a new database may need one of these names
+            done.push_back(update_at_length(*copy, snapshot, for_readers, closes));
+            // A new database may need one of these names.
+            if (!snapshot && boot_now() >= end) break;
         }
         return [this, names, copies, done] {
             for (size_t i = 0; i < done.size(); ++i) updated(names[i], copies[i], done[i]);
