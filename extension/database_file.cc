@@ -235,7 +235,8 @@ bool DatabaseFile::follows_pack() const {
 
 bool DatabaseFile::is_left_behind() {
     if (role() != Role::primary || !follows_pack()) return false;
-    if (path_exists(layout.follows()) || !follows_pack()) return false;  // that file may just go
+    // A promotion may end between the checks, so the first one is repeated.
+    if (path_exists(layout.follows()) || !follows_pack()) return false;
     last_error = opened_as + " lacks commits, and cannot be read yet; see: tanist status";
     log_with_code(SQLITE_NOTICE, last_error);
     return true;

@@ -123,10 +123,9 @@ struct DatabaseFile {
     bool has_lost_name();                 // its name now means another file, or none
     std::optional<uint32_t> in_place_at;  // name_changes or file_changes at the last check
     std::string why_replaced() const;
-    bool follows_pack() const;  // the pack will overwrite this file, and any commit to it
-    // The others of its group are a primary's, and this file still lacks commits. Logs that.
-    bool is_left_behind();
+    bool follows_pack() const;       // the pack will overwrite this file, and any commit to it
     mutable FileStat not_behind_in;  // see tanist::follows_pack()
+    bool is_left_behind();           // follows_pack() on a primary whose promotion has ended
     bool group_pauses() const;       // a change of role has not ended: group/packer/
     // Checked at the moment a commit completes. A writer that began before a hand-over may still
     // finish.

@@ -10,7 +10,7 @@
 namespace tanist {
 namespace {
 
-// A recovery may need two. If a checkpoint keeps failing, each update writes the file again.
+// A recovery may need two updates. If a checkpoint keeps failing, each one writes the file again.
 constexpr int kWritingUpdatesMax = 3;
 
 // Makes a file equal to the pack, and durable. Updates `known` after a failure, too.
@@ -114,7 +114,7 @@ Result<bool> Packer::catch_up(const std::string& name) {
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     if (is_doubted) TANIST_TRY(write_names(layout_.doubted(), doubted));
     TANIST_TRY(pack_->set_place(name, {.identity = known.place.stamp.identity()}));
-    // The events so far came from these updates, or they have undone those writes.
+    // These updates have caused each event so far, or have undone its write.
     Work& work = work_.at(name);
     work.overwritten = false;
     work.bypassed_at = {};

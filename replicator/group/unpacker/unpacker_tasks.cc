@@ -264,8 +264,8 @@ std::vector<std::string> Unpacker::batch_from(const std::string& name) {
     return names.empty() ? std::vector{name} : names;
 }
 
-// Runs beside the rounds, so it needs its own connection to the pack. `pack` may be null. One that
-// has failed may have lost its transaction.
+// Runs beside the rounds, so it needs its own connection to the pack. `pack` may be null. A
+// connection that has failed may have lost its transaction.
 Result<bool> Unpacker::update_at_length(FileCopy& copy, std::shared_ptr<Pack> pack,
                                         Nanos for_readers, bool closes) const {
     copy.write_back(UINT64_MAX);
