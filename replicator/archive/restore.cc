@@ -278,8 +278,8 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
     return plan;
 }
 
-// A pack's schema fits into page 1, and has this table (group/pack.cc). A row of the schema begins
-// with type, name and table name, so neither a longer name nor a mention in SQL matches.
+// A pack's schema fits into page 1, and has this table (group/pack/pack.cc). A row of the schema
+// begins with type, name and table name, so neither a longer name nor a mention in SQL matches.
 Result<bool> holds_pack(const std::string& copy) {
     const File file = TANIST_TRY(File::open(copy, File::Mode::read));
     DatabaseHeader header{};

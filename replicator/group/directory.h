@@ -1,3 +1,5 @@
+// This folder keeps a group and its pack equal. It may use sqlite, shm, config, apply, sync.
+//
 // A group's calls to the operating system: the stamps and locks of files, and the changes in
 // its directories.
 #pragma once

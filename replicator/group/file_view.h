@@ -18,7 +18,7 @@
 
 #include "replicator/base/instant.h"
 #include "replicator/group/directory.h"
-#include "replicator/group/pack.h"
+#include "replicator/group/pack/pack.h"
 #include "replicator/group/threads/bounded_reader.h"
 
 namespace tanist {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "replicator/apply/wal_writer.h"
-#include "replicator/group/pack.h"
+#include "replicator/group/pack/pack.h"
 
 namespace tanist {
 

@@ -1,7 +1,7 @@
 // Writes or syncs one whole database of a group. Any thread may call.
 #pragma once
 
-#include "replicator/group/pack.h"
+#include "replicator/group/pack/pack.h"
 
 namespace tanist {
 

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "replicator/base/instant.h"
-#include "replicator/group/pack.h"
+#include "replicator/group/pack/pack.h"
 
 namespace tanist {
 

@@ -6,7 +6,7 @@
 
 #include <functional>
 
-#include "replicator/group/pack.h"
+#include "replicator/group/pack/pack.h"
 
 namespace tanist {
 

@@ -1,4 +1,4 @@
-#include "replicator/group/pack.h"
+#include "replicator/group/pack/pack.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,4 +1,4 @@
-// This folder keeps a group and its pack equal. It may use sqlite, shm, config, apply, sync.
+// This folder reads and writes the pack.
 //
 // The pack: the one SQLite database that a group replicates. It holds the pages of all the group's
 // databases. Format: docs/log-format.md, "Pack". Reasons: docs/decisions/0019.
