@@ -375,6 +375,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, Fil
     known_.marked = known_.place.stamp_counts = true;
     TANIST_TRY(record_wal());
     TANIST_TRY(record_changes(pack, packed, source.hashes()));
+    pack.release_file();
     if (known_.has_other_writer || known_.place.wal.max_frame >= known_.place.backfilled +
                                                                      kWriteBackFrames +
                                                                      packed.id % kWriteBackFrames)

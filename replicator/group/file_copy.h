@@ -32,6 +32,7 @@ class FileCopy {
     void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
     // For a primary, whose programs wait with the file open: see FileView::await_no_copy().
     void await_no_copy() { awaits_copy_ = false; }
+    const std::string& name() const { return name_; }
     const KnownFile& known() const { return known_; }
     // True: update() will likely read the whole file. An open file's stamp is not checked.
     bool needs_comparison() const {

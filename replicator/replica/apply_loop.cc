@@ -23,6 +23,8 @@ constexpr Nanos kPollEvery = 1s;
 constexpr Nanos kDiskBusyFor = 150ms;       // after a slow sync of the log
 constexpr Nanos kMaintainWithin = 3s;       // Linux writes thousands of files back within this time
 constexpr Nanos kTimeIsDurableAfter = 60s;  // Linux writes an inode back within 35 s
+// Long work on a file renews its transaction every few milliseconds, and all other files wait.
+constexpr Nanos kReadersOfPackLongest = 50ms;
 // If records keep coming quickly, all that arrive within a pause form one local commit.
 // In a group a turn costs more, because it also writes the files.
 struct Pace {
@@ -516,10 +518,9 @@ Nanos ApplyLoop::patience_for_readers() const {
     return is_awaited ? RestartWait::kLongestIfAwaited : RestartWait::kLongest;
 }
 
-// No program reads a pack.
 bool ApplyLoop::waits_for_readers() {
-    polls_readers_ =
-        !shared_.layout.is_group() && applier_->waits_for_readers(patience_for_readers());
+    const Nanos longest = shared_.layout.is_group() ? kReadersOfPackLongest : Nanos::max();
+    polls_readers_ = applier_->waits_for_readers(std::min(patience_for_readers(), longest));
     return polls_readers_;
 }
 

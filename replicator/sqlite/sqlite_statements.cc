@@ -18,10 +18,16 @@ Statements::~Statements() {
     for (const auto& [sql, statement] : prepared_) api_.finalize(statement);
 }
 
+void Statements::swap(Statements& other) {
+    std::swap(handle_, other.handle_);
+    std::swap(prepared_, other.prepared_);
+    std::swap(failed_, other.failed_);
+}
+
 Status Statements::run(const char* sql, Values values, const Visit& visit) {
     sqlite3_stmt*& statement = prepared_[sql];
     int rc = SQLITE_OK;
-    if (statement == nullptr) rc = api_.prepare_v2(handle_.connection(), sql, -1, &statement, {});
+    if (statement == nullptr) rc = api_.prepare_v2(handle_->connection(), sql, -1, &statement, {});
     for (int i = 1; rc == SQLITE_OK && i <= std::ssize(values); ++i) {
         const auto& value = values.begin()[i - 1];
         if (const auto* bytes = std::get_if<ByteView>(&value)) {
@@ -35,7 +41,7 @@ Status Statements::run(const char* sql, Values values, const Visit& visit) {
         rc = api_.step(statement);
         if (rc == SQLITE_ROW && visit) visit({api_, statement});
     }
-    Status done = rc == SQLITE_DONE ? ok_status() : handle_.last_error();
+    Status done = rc == SQLITE_DONE ? ok_status() : handle_->last_error();
     failed_ = failed_ || !done;
     api_.reset(statement);
     return done;

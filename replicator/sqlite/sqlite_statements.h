@@ -23,9 +23,10 @@ class Statements {
     using Visit = std::function<void(const Row&)>;
 
     // `handle` must outlive this object.
-    Statements(const SqliteApi& api, SqliteHandle& handle) : api_(api), handle_(handle) {}
+    Statements(const SqliteApi& api, SqliteHandle& handle) : api_(api), handle_(&handle) {}
     Statements(const Statements&) = delete;
     ~Statements();
+    void swap(Statements& other);  // includes their connections
 
     // `sql` must be a literal: its address is the cache key. Empty bytes are bound as NULL.
     Status run(const char* sql, Values values = {}, const Visit& visit = {});
@@ -34,7 +35,7 @@ class Statements {
 
   private:
     const SqliteApi& api_;
-    SqliteHandle& handle_;
+    SqliteHandle* handle_;
     std::unordered_map<const char*, sqlite3_stmt*> prepared_;
     bool failed_ = false;
 };

@@ -313,10 +313,14 @@ Result<bool> Pack::get(int64_t key, MutableBytes image, Bytes* base) {
     return found;
 }
 
-// A staged image is about to replace the base, so its page takes no patch.
 Status Pack::read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base) {
     if (interrupted_ != nullptr && interrupted_->load()) return interrupted_update();
     if (base != nullptr) base->clear();
+    return kept_ ? read_kept(file, pgno, image) : read_stored(file, pgno, image, base);
+}
+
+// A staged image is about to replace the base, so its page takes no patch.
+Status Pack::read_stored(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base) {
     Result<bool> found = file.merging ? get(-key_of(file.id, pgno), image, nullptr) : false;
     if (found && !*found) found = get(key_of(file.id, pgno), image, base);
     if (!found) return found.error();

@@ -95,6 +95,12 @@ class Pack {
     void write_back_when_due(const Control& control);
     // While `flag` is set, read() fails with busy. The flag must outlive this object.
     void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
+    // For long work on one file. From now on, every read() must pass the same PackedFile. It gets
+    // that state's pages, although the transaction moves on. Other functions may see later commits.
+    // Requires: a transaction that only reads.
+    void keep_file(std::string name);
+    // After keep_file(), this ends the transaction. Otherwise it does nothing.
+    void release_file();
     // If this is true, close the pack. That rolls its transaction back.
     bool failed() const { return sql_.failed(); }
 
@@ -158,11 +164,23 @@ class Pack {
     Result<std::optional<int64_t>> fold(int64_t after, int count, const std::set<int64_t>& busy);
 
   private:
+    // See pack_kept_file.cc.
+    struct KeptFile {
+        std::string name;
+        Instant renewal_due;
+        std::optional<PackedFile> newest{};            // in this transaction, after a renewal
+        std::unordered_map<uint32_t, Bytes> images{};  // of the kept state; they have changed since
+        std::unique_ptr<Pack> spare{};                 // for the next transaction
+    };
+
     Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle, FileId id)
         : api_(api), handle_(std::move(handle)), sql_(api, *handle_), id_(id) {}
     Status check_schema();
     Error damaged() const;
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
+    Status read_stored(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base);
+    Status read_kept(const PackedFile& file, uint32_t pgno, MutableBytes image);
+    Result<bool> renew_transaction(const PackedFile& file);
     Result<bool> get(int64_t key, MutableBytes image, Bytes* base);
     Result<bool> step_back(PackedFile& file, PageList& pages);
     Status put(int64_t key, ByteView image);
@@ -176,6 +194,7 @@ class Pack {
     const std::atomic<bool>* interrupted_ = nullptr;
     // No file is larger than its pack. SQLite compiles a PRAGMA at each call, so this is kept.
     uint64_t file_bytes_max_ = limits::kLargeFileBytes;
+    std::optional<KeptFile> kept_;
     std::future<void> write_back_;
     uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
     int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet

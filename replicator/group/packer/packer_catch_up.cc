@@ -92,6 +92,7 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
         TANIST_TRY(pack->begin_read());
         if (TANIST_TRY(pack->find(job.name)).value_or(PackedFile{}).tag != job.tag)
             return Error{Errc::busy, job.name + " is being renamed, and takes no writes yet"};
+        pack->keep_file(job.name);
         const Result<bool> done =
             update_durably(api_, layout_, *pack, job.name, job.known, doubted, stopping_);
         if (done || !pack->failed()) return done;

@@ -36,10 +36,11 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     const std::optional<PackedFile> packed = TANIST_TRY(pack->find(name));
     if (!packed || packed->tag != tag) return int64_t{0};
-    // The other databases commit on this disk meanwhile, and the pack's WAL cannot restart.
+    // The other databases commit on this disk meanwhile, and the pack's WAL may grow.
     const uint64_t bytes = uint64_t{packed->pages} * packed->page_bytes;
     const uint64_t needed = bytes + std::min(bytes, kSpareBytesMax);
     TANIST_TRY(check_room(name + " has lost commits; saving them", needed, layout.directory));
+    pack->keep_file(name);
     TANIST_TRY(extract(*pack, *packed, {.path = path, .synced = true}));
     return tag;
 }

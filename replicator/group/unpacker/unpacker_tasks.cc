@@ -270,7 +270,10 @@ Result<bool> Unpacker::update_at_length(FileCopy& copy, std::shared_ptr<Pack> pa
                                         Nanos for_readers, bool closes) const {
     copy.write_back(UINT64_MAX);
     if (interrupted_.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
-    if (!pack || pack->failed()) pack = TANIST_TRY(Pack::open_to_read(api_, layout_.db));
+    if (!pack || pack->failed()) {
+        pack = TANIST_TRY(Pack::open_to_read(api_, layout_.db));
+        pack->keep_file(copy.name());
+    }
     pack->interrupt_at(interrupted_);
     return update_copy(copy, *pack, UINT64_MAX, closes);
 }
