@@ -32,6 +32,7 @@ Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& f
             (marked ? set_replica_page_1 : set_primary_page_1)(images);
         }
         TANIST_TRY(file.write_at(offset, images));
+        if (ends_write_back_step(offset, images.size())) file.begin_write_back();
     }
     return ok_status();
 }

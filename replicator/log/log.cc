@@ -13,8 +13,6 @@ namespace {
 
 // A record that is larger than the write buffer is written in pieces of at least this size.
 constexpr size_t kThroughBytes = 256u << 10;
-// One sync of a whole large record would delay all other syncs on its disk, and may end the lease.
-constexpr uint64_t kWriteBackStepBytes = 16u << 20;
 
 // These errors need the operator's decision about the log's directory.
 Error with_remedy(Error error, const std::string& directory) {
@@ -137,8 +135,8 @@ Status Log::write(ByteView part) {
         s.drop_append();
         return invalid("more payload than begin() was told");
     }
+    if (ends_write_back_step(s.payload_done, part.size())) s.tail.begin_write_back();
     s.payload_done += part.size();
-    if (s.payload_done % kWriteBackStepBytes < part.size()) s.tail.begin_write_back();
     if (s.through || s.form().sealed()) s.hasher.update(part);
     if (s.form().sealed()) {
         s.unsealed.insert(s.unsealed.end(), part.begin(), part.end());

@@ -72,6 +72,13 @@ struct FileStat {
     bool operator==(const FileStat&) const = default;
 };
 
+// One sync of much data would delay all other syncs on its disk, and may end a lease. So a long
+// write calls File::begin_write_back() whenever this is true for its next `bytes`.
+constexpr bool ends_write_back_step(uint64_t bytes_before, uint64_t bytes) {
+    constexpr uint64_t kStepBytes = 8u << 20;
+    return bytes_before % kStepBytes + bytes >= kStepBytes;
+}
+
 class File {
   public:
     // New files have mode 0600. Only reading modes follow a symbolic link at the end of the path.

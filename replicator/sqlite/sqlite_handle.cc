@@ -103,6 +103,16 @@ bool syncs_by_default(const SqliteApi& api, sqlite3* db) {
     return is_on("DEFAULT_SYNCHRONOUS=") && is_on("DEFAULT_WAL_SYNCHRONOUS=");
 }
 
+// SQLite does not lend its descriptors. If the open fails, the kernel writes the file back later.
+void begin_write_back(File& file, const std::string& path) {
+    if (!file.is_open()) {
+        Result<File> opened = File::open_unchecked(path, File::Mode::read);
+        if (!opened) return;
+        file = std::move(*opened);
+    }
+    file.begin_write_back();
+}
+
 }  // namespace
 
 // The I/O methods of one file with replaced xShmLock and xWrite. SQLite passes the file to every
@@ -245,23 +255,37 @@ void SqliteHandle::leave_no_wal() {
 }
 
 void SqliteHandle::skip_syncs() {
-    static_cast<sqlite3_io_methods&>(db_methods_) = *db_file_->pMethods;
+    intercept_writes();
+    skips_syncs_ = true;
     wal_methods_ = *wal_file_->pMethods;
     db_methods_.xSync = wal_methods_.xSync = [](sqlite3_file*, int) { return SQLITE_OK; };
-    db_file_->pMethods = &db_methods_;
     wal_file_->pMethods = &wal_methods_;
 }
 
 // sqlite3_interrupt() would need another thread that knows how long this connection lives.
 void SqliteHandle::interrupt_checkpoints_at(const std::atomic<bool>& flag) {
-    if (std::exchange(db_methods_.interrupted, &flag) != nullptr) return;
+    intercept_writes();
+    interrupted_ = &flag;
+}
+
+void SqliteHandle::intercept_writes() {
+    if (std::exchange(db_methods_.owner, this) != nullptr) return;
     static_cast<sqlite3_io_methods&>(db_methods_) = *db_file_->pMethods;
     db_methods_.real_write = db_methods_.xWrite;
     db_methods_.xWrite = [](sqlite3_file* file, const void* data, int bytes, sqlite3_int64 at) {
-        const auto& self = *static_cast<const DatabaseMethods*>(file->pMethods);
-        return self.interrupted->load() ? SQLITE_INTERRUPT : self.real_write(file, data, bytes, at);
+        return static_cast<const DatabaseMethods*>(file->pMethods)
+            ->owner->write_db(data, bytes, at);
     };
     db_file_->pMethods = &db_methods_;
+}
+
+// Only a checkpoint writes the database.
+int SqliteHandle::write_db(const void* data, int bytes, sqlite3_int64 at) {
+    if (interrupted_ != nullptr && interrupted_->load()) return SQLITE_INTERRUPT;
+    if (skips_syncs_ && ends_write_back_step(checkpointed_bytes_, bytes))
+        begin_write_back(own_descriptor_, path_);
+    checkpointed_bytes_ += bytes;
+    return db_methods_.real_write(db_file_, data, bytes, at);
 }
 
 Status SqliteHandle::find_files() {
@@ -324,6 +348,7 @@ Status SqliteHandle::touch() { return run(kReadWithoutSchema); }
 Result<SqliteHandle::Checkpointed> SqliteHandle::checkpoint_passive() {
     const RunningSync running(path_);
     Checkpointed done;
+    checkpointed_bytes_ = 0;
     if (shared_locks_ != nullptr) {
         shared_locks_->was_cut = false;
         shared_locks_->real->xFileSize(db_file_, &shared_locks_->least_bytes);
@@ -452,6 +477,8 @@ Status SqliteHandle::write_wal(uint64_t offset, ByteView bytes) {
         if (rc != SQLITE_OK) return error_of(rc, path_ + "-wal: write");
         done += part;
     }
+    if (File wal; skips_syncs_ && ends_write_back_step(offset, bytes.size()))
+        begin_write_back(wal, path_ + "-wal");
     return ok_status();
 }
 

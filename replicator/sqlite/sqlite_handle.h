@@ -18,6 +18,7 @@
 
 #include "replicator/base/bytes.h"
 #include "replicator/base/result.h"
+#include "replicator/os/file.h"
 #include "replicator/sqlite/sqlite_api.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -61,7 +62,9 @@ class SqliteHandle {
     void leave_no_wal();
     void checkpoint_at_close(bool does);  // overrides Options::checkpoints_at_close
     // Like PRAGMA synchronous=OFF, which would parse the schema. It also covers sync_wal() and
-    // sync_db(). Do not combine it with share_exclusive_locks_of().
+    // sync_db(). Long writes begin their write-back early, so no later sync has much to do.
+    // Do not combine it with share_exclusive_locks_of(). Requires: this process has no other
+    // connection to the file, because the destructor may close a descriptor of its own.
     void skip_syncs();
     // While `flag` is set, a checkpoint fails at its next write, and the WAL stays. That includes
     // the checkpoint of the close. The flag must outlive this handle. Do not combine it with
@@ -126,6 +129,8 @@ class SqliteHandle {
     Status enter_wal_mode(const Options& options);
     Status configure();
     Status find_files();
+    void intercept_writes();
+    int write_db(const void* data, int bytes, sqlite3_int64 at);
     Result<size_t> read(sqlite3_file* file, uint64_t offset, MutableBytes out);
     Result<uint64_t> file_bytes(sqlite3_file* file);
     const SqliteApi* api_ = nullptr;
@@ -143,8 +148,12 @@ class SqliteHandle {
     std::unique_ptr<SharedLocks> shared_locks_;
     struct DatabaseMethods : sqlite3_io_methods {
         decltype(xWrite) real_write = nullptr;
-        const std::atomic<bool>* interrupted = nullptr;
+        SqliteHandle* owner = nullptr;
     } db_methods_{};  // for skip_syncs() and interrupt_checkpoints_at()
+    const std::atomic<bool>* interrupted_ = nullptr;
+    bool skips_syncs_ = false;
+    uint64_t checkpointed_bytes_ = 0;  // by the last checkpoint
+    File own_descriptor_;              // of the database; closed after the connection
     sqlite3_io_methods wal_methods_{};
 };
 
