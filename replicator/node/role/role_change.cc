@@ -486,9 +486,7 @@ void RoleChange::end_shipping_barrier() {
 Status RoleChange::become_primary(Epoch next) {
     demotion_due_ = false;
     const Opening opening{.epoch = next, .checked = boot_now()};
-    Status done = role_.finish_replica();
-    if (done) done = nothing_higher_is_kept(next);
-    if (done) done = open_as_primary(opening);
+    const Status done = open_as_primary(opening);
     if (done) return done;
     if (role_.engine()) return is_opening() ? ok_status() : done;
     // Serve the role in the node file: normally still replica.
@@ -510,7 +508,10 @@ Status RoleChange::nothing_higher_is_kept(Epoch next) {
 }
 
 Status RoleChange::open_as_primary(const Opening& opening) {
+    auto connection = TANIST_TRY(role_.finish_replica());
+    TANIST_TRY(nothing_higher_is_kept(opening.epoch));
     auto hold = TANIST_TRY(hold_to_open(opening, kRoleChangePatience));
+    connection.reset();
     NodeFile next = role_.file();
     next.role = Role::primary;
     next.epoch = opening.epoch;

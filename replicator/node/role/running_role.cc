@@ -161,10 +161,12 @@ RunningRole::Running RunningRole::replace(Running next) {
     return std::exchange(running_, std::move(next));
 }
 
-Status RunningRole::finish_replica() {
+Result<std::unique_ptr<SqliteHandle>> RunningRole::finish_replica() {
     const Running old = replace({});
     finished_log_ = TANIST_TRY(old.replica->finish());
-    return ok_status();
+    auto database = SqliteHandle::open(site_.api, site_.layout.db,
+                                       {.checkpoints_at_close = false, .parses_schema = false});
+    return database ? std::move(*database) : nullptr;  // it only saves time
 }
 
 void RunningRole::stop(Nanos patience) {

@@ -57,8 +57,9 @@ class RunningRole {
     Status start_replica();
     Status start_shipper();
     Status start_witness();
-    // Applies all records and ends the replica.
-    Status finish_replica();
+    // Applies all records and ends the replica. Keep the returned connection until another one is
+    // open: a last close would write the WAL back, and the next open would read all of it.
+    Result<std::unique_ptr<SqliteHandle>> finish_replica();
     void stop(Nanos patience);
     // Ends the daemon, or only its Node if room is lacking. The next start continues from the state
     // on the disk.
