@@ -287,14 +287,7 @@ void Packer::take_changes() {
     if (!watch_.take(changes)) scan_due_ = {};
     for (DirectoryWatch::Change& change : changes) {
         Work& work = touch(change.name);
-        if (change.bypasses_sqlite && !work.overwritten) {
-            // The ledger has the stamp that our own mark has left.
-            const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
-            work.overwritten = stamp && !own_writes.contains(stamp->identity()) &&
-                               *stamp != ledger_.get(change.name).place.stamp;
-        }
-        if (change.bypasses_sqlite && change.is_write && work.overwritten)
-            work.bypassed_at = work.changed_at;
+        if (change.bypasses_sqlite) record_bypass(change, work, own_writes);
         if (work.reported_since.ns == 0) work.reported_since = work.changed_at;
         if (change.is_of_name) {
             arrivals_.insert(change.name);
@@ -303,6 +296,25 @@ void Packer::take_changes() {
         if (!work.has_commits && !change.is_of_name && !change.bypasses_sqlite && !work.overwritten)
             work.has_commits = ledger_.files().contains(change.name);
     }
+}
+
+// Linux stamps a file when a write begins, and reports that write at its end. So no earlier look
+// proves anything, even if it has seen this stamp.
+void Packer::record_bypass(const DirectoryWatch::Change& change, Work& work,
+                           const std::set<int64_t>& own_writes) {
+    KnownFile known = ledger_.get(change.name);
+    if (!work.overwritten) {
+        const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
+        if (!stamp || own_writes.contains(stamp->identity())) return;
+        work.overwritten = *stamp != known.place.stamp;
+        // The ledger has the stamp that our own mark has left, and age() has followed that mark.
+        if (!work.overwritten && stamp->modified_ns != stamp->changed_ns) return;
+    }
+    if (!change.is_write) return;
+    work.bypassed_at = work.changed_at;
+    work.suspects = {};
+    known.place.stamp_counts = false;
+    ledger_.set(change.name, known);
 }
 
 // After a failure the ledger has tags that the pack never got, so those files are compared whole.

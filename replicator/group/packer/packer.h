@@ -158,6 +158,8 @@ class Packer {
     void clear_work();
     bool listen();
     void take_changes();
+    void record_bypass(const DirectoryWatch::Change& change, Work& work,
+                       const std::set<int64_t>& own_writes);
     void round();
     Status open_pack();
     Status pack_what_is_due();

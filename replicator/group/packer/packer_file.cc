@@ -361,7 +361,9 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const PackJob job = std::move(*std::exchange(work.job, {}));
     const KnownFile before = ledger_.get(name);
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
-    ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life,
+    FilePlace place = view.place();
+    place.stamp_counts &= work.bypassed_at < place.seen;  // see record_bypass()
+    ledger_.set(name, {job.file().tag, place, !marked || *marked, job.file().life,
                        job.file().change, job.last_changes()});
     if (job.reads_page_1() || before.place.seen < started_) report_checksums(control_, view, name);
     if (!std::exchange(work.has_former_wal, false) && job.has_former_wal())
