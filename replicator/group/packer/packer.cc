@@ -430,11 +430,7 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
             in_background_.insert(work.disk);
         if (const BoundedReader& reader = work.view.reader(); reader.is_reading())
             overdue_reads_.emplace_back(work.disk, *reader.overdue_since());
-        const bool waits_to_begin =
-            work.waits_for_disk ? may_be_copy(name, work)
-                                : work.waits_since.ns != 0 && !ledger_.files().contains(name);
-        if (work.job ? work.job->is_new() : work.unfinished.id != 0 || waits_to_begin)
-            unfinished_.insert(name);
+        if (is_unfinished_copy(name, work)) unfinished_.insert(name);
         if (work.due > now) continue;
         if (!work.job) examined_until_ = std::min(examined_until_, work.due);
         due[work.queue()].emplace_back(work.due, &name);

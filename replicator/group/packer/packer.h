@@ -109,6 +109,7 @@ class Packer {
         bool has_commits = false;     // only chooses the queue, the pace and the limit of jobs
         bool has_given_way = false;   // since the last finished job; see should_give_way()
         bool waits_for_disk = false;  // since the last step
+        bool is_put_off = false;      // the last step found a change, and its job must wait
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
@@ -230,6 +231,7 @@ class Packer {
     bool should_give_way(const std::string& name, const Work& work, const PackJob& job) const;
     void record_for_pacing(const PackJob& job, const Work& work);
     void drop_job(Work& work);
+    bool is_unfinished_copy(const std::string& name, const Work& work) const;
     const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
     bool try_close(Work& work);
@@ -291,7 +293,7 @@ class Packer {
     std::optional<Instant> small_commit_at_;  // the last one that was packed
     size_t round_files_ = 0;
     Instant examined_until_;  // each change from before then has had a step, or its file has a job
-    NameSet unfinished_;      // new files that were partly packed when this round began
+    NameSet unfinished_;      // see is_unfinished_copy(); as they were when this round began
     std::vector<uint32_t> tickets_;     // to answer after this round
     Instant scan_due_;                  // zero: changes may have been missed
     Instant relisting_due_{INT64_MAX};  // of the directories in trouble, or postponed

@@ -137,6 +137,7 @@ Instant Packer::end_of_copy(const std::string& name, const Work& work) const {
 
 Status Packer::advance(const std::string& name, Work& work) {
     if (!begin_step(name, work)) return ok_status();
+    work.is_put_off = false;
     if (behind_.contains(name) && !TANIST_TRY(catch_up(name))) {
         if (!ledger_.problems().contains(name))
             ledger_.set_problem(
@@ -147,6 +148,7 @@ Status Packer::advance(const std::string& name, Work& work) {
     if (!work.job) {
         if (const Instant settled = end_of_copy(name, work); boot_now() < settled) {
             work.due = settled;
+            work.is_put_off = true;
             return ok_status();
         }
         if ((work.view.needs_close() && !try_close(work)) || !close_former_names(name))
@@ -332,6 +334,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     if (job->is_long() && ++jobs_ > (work.asked.empty() ? jobs_max : kLongJobsForAwaited)) {
         try_close(work);
         work.due = boot_now() + kRecoverAfter;
+        work.is_put_off = true;
         return ok_status();
     }
     if (job->is_long() && view.is_open()) {
@@ -442,8 +445,15 @@ void Packer::drop_job(Work& work) {
     work.unfinished = {};
 }
 
+// True: the file is new or replaced, and the pack does not have it yet.
+bool Packer::is_unfinished_copy(const std::string& name, const Work& work) const {
+    if (work.job) return work.job->is_new() || work.job->is_other() || work.overwritten;
+    const bool waits = work.waits_for_disk || work.is_put_off || work.waits_since.ns != 0;
+    return work.unfinished.id != 0 || (waits && (work.overwritten || may_be_copy(name, work)));
+}
+
 // A deleted file may have been copied first. Its commits must not leave the pack before they
-// return, unless the copy needs their room. Returns an unfinished new file that may be that copy.
+// return, unless the copy needs their room. Returns an unfinished file that may be that copy.
 const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
     const Instant deletion = deleted.absent_since + kAbsentFor;
     for (const std::string& name : unfinished_) {
@@ -453,6 +463,7 @@ const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
         // A step of the wall clock spoils the birth time, and a rename spoils `pending_since`.
         if (work->second.pending_since < deletion || work->second.waits_for_disk) return &name;
         const Result<FileStamp> file = stamp_of(layout_.path_of(name));
+        if (file && file->identity() == ledger_.get(name).place.stamp.identity()) continue;
         if (!file || file->born_ns < unix_now_ns() - (boot_now() - deletion).count()) return &name;
     }
     return nullptr;
