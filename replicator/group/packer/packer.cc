@@ -412,7 +412,8 @@ Status Packer::pack_what_is_due() {
 }
 
 std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
-    const Instant now = examined_until_ = boot_now();
+    const Instant now = boot_now();
+    examined_until_ = listed_until_;
     std::map<Queue, DueFiles> due;
     jobs_ = round_files_ = 0;
     in_background_.clear();

@@ -298,6 +298,8 @@ class Packer {
     Instant scan_due_;                  // zero: changes may have been missed
     Instant relisting_due_{INT64_MAX};  // of the directories in trouble, or postponed
     NameSet unlisted_;                  // the directories that are due
+    Instant listing_since_;             // of the last pass through `unlisted_`
+    Instant listed_until_;  // each file that had arrived by then is known; a watch may be missing
     Instant stamps_due_;
     Instant unpacked_shown_at_;
     Instant not_before_;                     // the pack has failed

@@ -489,8 +489,10 @@ Status Packer::forget(const std::string& name, Work& work) {
             return Error{Errc::busy, name + " is deleted, and stays on the replicas because " +
                                          *copy + " may be its copy; mend or remove that file"};
         }
-        if (examined_until_ - work.absent_since < (draining_ ? 0ns : kAbsentFor) ||
-            !backlog_.empty() || copy != nullptr) {
+        const Instant deletion = work.absent_since + (draining_ ? 0ns : kAbsentFor);
+        if (listed_until_ < deletion && relisting_due_ != Instant{INT64_MAX})
+            relisting_due_ = std::min(relisting_due_, deletion);
+        if (examined_until_ < deletion || !backlog_.empty() || copy != nullptr) {
             work.due = boot_now() + (draining_ ? 1ms : kAbsentFor);
             return ok_status();
         }

@@ -28,6 +28,7 @@ Status Packer::scan() {
     drop_former_losses(names);
     const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
     unlisted_ = watch_.patterns().directories();
+    listing_since_ = boot_now();
     lookups_.take_postponed();
     TANIST_TRY(list_directories(
         is_routine ? boot_now() + DirectoryWatch::kListingLongest : Instant{INT64_MAX}, names));
@@ -59,6 +60,7 @@ Status Packer::scan() {
 Status Packer::continue_scan() {
     if (unlisted_.empty() && boot_now() >= relisting_due_ && backlog_.size() <= ledger_.size()) {
         relisting_due_ = {INT64_MAX};
+        listing_since_ = boot_now();
         unlisted_ = ledger_.directories_in_trouble();
         unlisted_.merge(lookups_.take_postponed());
     }
@@ -95,10 +97,16 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         if (trouble != ledger_.problem_of("./" + directory) || (!listed && accepted)) {
             control_->group.name_changes.fetch_add(1);
             std::ranges::move(TANIST_TRY(pack_->names_in(directory)), std::back_inserter(found));
-            for (const std::string& name : found) end_rest(name);
+            for (const std::string& name : found) {
+                end_rest(name);
+                if (accepted && !ledger_.files().contains(name) && !work_.contains(name))
+                    arrivals_.insert(name);
+            }
         }
         std::ranges::move(found, std::back_inserter(names));
     }
+    if (unlisted_.empty())
+        listed_until_ = relisting_due_ == Instant{INT64_MAX} ? boot_now() : listing_since_;
     return ok_status();
 }
 
