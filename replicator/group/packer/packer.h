@@ -111,6 +111,7 @@ class Packer {
         bool waits_for_disk = false;  // since the last step
         bool is_put_off = false;      // the last step found a change, and its job must wait
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
+        bool has_left = false;        // since the last finished job; see awaits_events()
         bool overwritten = false;     // not by SQLite, since the last job
         bool has_former_wal = false;  // that was reported, since the last job
         File former_wal_lock;         // see refuse_former_wal()
@@ -224,6 +225,7 @@ class Packer {
     Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(std::string name);  // a copy, because the step may erase the key
     Instant end_of_copy(const std::string& name, const Work& work) const;
+    bool awaits_events(const std::string& name, Work& work, const Status& viewed) const;
     Status advance(const std::string& name, Work& work);
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);

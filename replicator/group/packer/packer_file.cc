@@ -135,6 +135,19 @@ Instant Packer::end_of_copy(const std::string& name, const Work& work) const {
     return std::min(work.bypassed_at + kCopySettles, work.pending_since + kCopyWaitLongest);
 }
 
+// The known file may have been renamed since this round took its events. If the pack lost that file
+// now, find_renames() could not keep it. True: the look is repeated in the next round.
+bool Packer::awaits_events(const std::string& name, Work& work, const Status& viewed) const {
+    const auto known = ledger_.files().find(name);
+    if (known == ledger_.files().end()) return false;
+    const bool has_left =
+        viewed ? work.view.place().stamp.identity() != known->second.place.stamp.identity()
+               : viewed.error().code == Errc::not_found;
+    const bool is_news = has_left && !std::exchange(work.has_left, true);
+    work.changed |= is_news;
+    return is_news;
+}
+
 Status Packer::advance(const std::string& name, Work& work) {
     if (!begin_step(name, work)) return ok_status();
     work.is_put_off = false;
@@ -154,6 +167,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         if ((work.view.needs_close() && !try_close(work)) || !close_former_names(name))
             return wait_for_write_back(name, work);
         const Status viewed = refresh(name, work);
+        if (awaits_events(name, work, viewed)) return ok_status();
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
         work.absent_since = {};
         TANIST_TRY(viewed);
@@ -389,7 +403,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
     record_for_pacing(job, work);
-    work.has_given_way = false;
+    work.has_given_way = work.has_left = false;
     view.unpin();
     work.suspects = {};
     if (job.has_changed()) {
