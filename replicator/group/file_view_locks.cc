@@ -162,6 +162,7 @@ Status FileView::write_mark(bool marked, FilePlace& known) {
     for (const size_t at : kChangeCountersAt)
         store_be32(header + at, load_be32(header + at) + !is_wal_mode_);
     TANIST_TRY(file_.write_at(0, header));
+    known.in_rollback_mode = false;
     const Result<FileStamp> stamp = age(path_);
     if (stamp && known.stamp == place_.stamp) known.stamp = *stamp;
     return ok_status();

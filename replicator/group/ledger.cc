@@ -13,18 +13,18 @@
 namespace tanist {
 namespace {
 
-constexpr uint32_t kLedgerMagic = 0x324C'4E54;               // "TNL2"
-constexpr uint32_t kLedgerMagicWithoutChange = 0x314C'4E54;  // "TNL1"
+constexpr uint32_t kLedgerMagic1 = 0x314C'4E54;  // "TNL1"
+constexpr uint32_t kLedgerMagic2 = 0x324C'4E54;
+constexpr uint32_t kLedgerMagic = 0x334C'4E54;
 constexpr uint64_t kLedgerBytesMax = 1u << 30;
 constexpr Nanos kSaveFilesEvery = std::chrono::seconds(30);
 constexpr int kPauseAfterSave = 100;  // times its duration, because files may change in crowds
 constexpr Nanos kLogAgainAfter = 600s;
 constexpr Nanos kSaveProblemsEvery = std::chrono::milliseconds(500);
 
-// The file has: magic, boot id, then each name with these fields and its `change` as u64, then
-// hash64 of all that.
+// The file has: magic, boot id, then each name with these fields as u64, then hash64 of all that.
 template <class Known, class Visit>
-void for_each_field(Known& known, Visit visit) {
+void for_each_field(uint32_t magic, Known& known, Visit visit) {
     auto& place = known.place;
     auto& wal = place.wal;
     [&](auto&... fields) { (visit(fields), ...); }(
@@ -32,6 +32,8 @@ void for_each_field(Known& known, Visit visit) {
         place.stamp.bytes, place.stamp.modified_ns, place.stamp.changed_ns, place.stamp_counts,
         place.backfilled, place.backfill_attempted, wal.salt.salt1, wal.salt.salt2, wal.max_frame,
         wal.frame_checksum.a, wal.frame_checksum.b);
+    if (magic != kLedgerMagic1) visit(known.change);
+    if (magic == kLedgerMagic) visit(place.in_rollback_mode);
 }
 
 // `image` is from view.read(), which changes page 1 and ignores the frames that were written back.
@@ -155,13 +157,12 @@ Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_no
     if (!bytes) return;
     ByteReader in(checked_content(*bytes));
     const uint32_t magic = in.u32();
-    if (magic != kLedgerMagic && magic != kLedgerMagicWithoutChange) return;
+    if (magic != kLedgerMagic && magic != kLedgerMagic2 && magic != kLedgerMagic1) return;
     const bool same_boot = std::ranges::equal(in.raw(16), boot_id_of(layout_.directory).bytes);
     while (in.ok() && in.left() > 0) {
         KnownFile& known = files_[in.text(limits::kNameBytesMax)];
-        for_each_field(known,
+        for_each_field(magic, known,
                        [&]<class Field>(Field& field) { field = static_cast<Field>(in.u64()); });
-        if (magic == kLedgerMagic) known.change = static_cast<int64_t>(in.u64());
         if (same_boot) continue;
         known.tag = tag_of_earlier_boot(known.tag);
         known.place.stamp_counts = false;
@@ -262,8 +263,8 @@ Status Ledger::save_files() const {
     out.fields(kLedgerMagic, boot_id_of(layout_.directory));
     for (const auto& [name, known] : files_) {
         out.text(name);
-        for_each_field(known, [&](auto field) { out.u64(static_cast<uint64_t>(field)); });
-        out.u64(static_cast<uint64_t>(known.change));
+        for_each_field(kLedgerMagic, known,
+                       [&](auto field) { out.u64(static_cast<uint64_t>(field)); });
     }
     out.checksum();
     File file = TANIST_TRY(File::open(layout_.ledger(), File::Mode::create));
