@@ -159,6 +159,25 @@ Status Unpacker::finish() {
     return ok_status();
 }
 
+// Unless `singly`, this syncs their whole file systems. Returns the directories that failed.
+NameSet Unpacker::sync_directories(bool singly) {
+    NameSet failed;
+    std::map<uint64_t, bool> is_synced;  // by device
+    for (const std::string& directory : watch_->patterns().directories()) {
+        const std::string path = layout_.path_of(directory);
+        const Result<FileStat> found = stat_path(path);
+        if (found && !singly && !is_synced.contains(found->device)) {
+            is_synced[found->device] = sync_file_system(path).ok();
+            // A file system reports a lost write of any of its files, and only once. On
+            // btrfs, several devices share that report.
+            if (!is_synced[found->device]) control_->file_system_failed.store(1);
+        }
+        if (!found || !(singly ? sync_directory(path).ok() : is_synced[found->device]))
+            failed.insert(directory);
+    }
+    return failed;
+}
+
 Status Unpacker::hand_over() {
     interrupt();
     if (const Status finished = finish(); !pack_) return finished;
@@ -166,15 +185,9 @@ Status Unpacker::hand_over() {
     const bool singly = ledger_.size() <= kFilesSyncedSingly;
     NameSet behind;
     for (const auto& [name, unused] : behind_) behind.insert(name);
-    NameSet unsynced;
+    const NameSet unsynced = sync_directories(singly);
     NameSet failed;
     std::optional<UsersOfRemovedWals> users;
-    for (const std::string& directory : watch_->patterns().directories()) {
-        if ((singly ? sync_directory : sync_file_system)(layout_.path_of(directory))) continue;
-        unsynced.insert(directory);
-        // A file system reports a lost write of any of its files, and only once.
-        if (!singly) control_->file_system_failed.store(1);
-    }
     for (const auto& [name, known] : ledger_.files()) {
         if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
             (singly && !behind.contains(name) && !sync_database(layout_.path_of(name))))

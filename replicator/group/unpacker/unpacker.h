@@ -95,6 +95,7 @@ class Unpacker {
     bool does_all() const { return bytes_max_ > limits::kLargeFileBytes; }
     void round(Lsn applied, uint64_t bytes_max);
     Status finish();  // an error names a file that fails
+    NameSet sync_directories(bool singly);
     Status unpack(Lsn applied);
     Status begin_to_follow();
     Status restore_own_files() const;
