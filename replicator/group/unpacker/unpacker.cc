@@ -40,6 +40,19 @@ Status accept_directory(const Layout& layout, const std::string& directory) {
     return path_exists(order) ? remove_path(order) : ok_status();
 }
 
+// For the number of each rename: the name that the later renames give to that file.
+std::map<int64_t, std::string> find_last_names(const std::vector<Pack::Change>& changes) {
+    std::map<int64_t, std::string> last_names;
+    std::map<std::string, std::string> leads_to;
+    for (auto change = changes.rbegin(); change != changes.rend(); ++change) {
+        if (change->old_name.empty()) continue;
+        const auto later = leads_to.extract(change->name);
+        leads_to[change->old_name] = last_names[change->number] =
+            later ? later.mapped() : change->name;
+    }
+    return last_names;
+}
+
 }  // namespace
 
 Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
@@ -412,10 +425,11 @@ Status Unpacker::find_changes() {
     const bool is_complete =
         watch_->take(local) && (!place_checks_.allows(boot_now()) || watch_->is_in_place());
     const std::vector<Pack::Change> changes = TANIST_TRY(pack_->changes_after(last_change_));
+    const std::map<int64_t, std::string> last_names = find_last_names(changes);
     for (const Pack::Change& change : changes) {
         if (change.number - 1 != last_change_) return scan(false);
         last_change_ = change.number;
-        if (!change.old_name.empty()) rename(change);
+        if (!change.old_name.empty()) TANIST_TRY(rename(change, last_names.at(change.number)));
         Behind& behind = touch(change.name);
         behind.has_commits |= change.lists_pages;
         behind.is_costly |= !change.is_small;

@@ -138,7 +138,7 @@ class Unpacker {
     Status compare_step();
     void compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
                   bool pack_failed);
-    void rename(const Pack::Change& change);
+    Status rename(const Pack::Change& change, const std::string& last_name);
     void forget(const std::string& name, const FileCopy& closed);
     void close_all();
     void close_idle();

@@ -349,8 +349,9 @@ void Unpacker::compared(const std::string& name, uint32_t pages, const Result<bo
 
 // -- renaming and closing
 
-// This only spares a copy: an update makes both names equal to the pack in any case.
-void Unpacker::rename(const Pack::Change& change) {
+// This only spares a copy: an update makes both names equal to the pack in any case. In the pack,
+// the renamed file has `last_name` by now.
+Status Unpacker::rename(const Pack::Change& change, const std::string& last_name) {
     const Behind& old = touch(change.old_name);
     // Either side may be damaged, so the difference goes to the new name until both are compared.
     if (differing_.contains(change.old_name)) {
@@ -359,9 +360,14 @@ void Unpacker::rename(const Pack::Change& change) {
     }
     if (old.is_long || doubted_.contains(change.old_name) || old.failing_since.ns != 0 ||
         open_.contains(change.name) || !may_begin(change.old_name) || !may_begin(change.name))
-        return;
+        return ok_status();
     const std::shared_ptr<FileCopy> copy = copy_of(change.old_name);
-    if (is_slow_to_close(*copy)) return;
+    const std::optional<PackedFile> packed = TANIST_TRY(pack_->find(last_name));
+    if (!packed || is_slow_to_close(*copy)) return ok_status();
+    // The local file may be an earlier database of the old name.
+    if (packed->life != copy->known().life &&
+        !TANIST_TRY(pack_->changed_since(*packed, copy->known().tag)))
+        return ok_status();
     const auto move = [this, change, copy]() -> Worker::Then {
         copy->close();
         return [this, change, copy, moved = rename_at_rest(layout_, change, copy->known())] {
@@ -372,6 +378,7 @@ void Unpacker::rename(const Pack::Change& change) {
         };
     };
     run({{{change.old_name, change.name}, move}}, {});
+    return ok_status();
 }
 
 void Unpacker::forget(const std::string& name, const FileCopy& closed) {
