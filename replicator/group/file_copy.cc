@@ -251,6 +251,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     if (!*viewed) TANIST_TRY(view.set_mark(true, place));
     if (is_equal && differing.empty()) {
         record_state(packed, place);
+        if (renews_stamp) TANIST_TRY(close_recovered(view, pack, packed));
         return true;
     }
     if (known_.tag == packed.tag && !is_equal) {
@@ -265,6 +266,24 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     TANIST_TRY(write(pack, packed, std::move(differing), place.stamp, bytes_max));
     if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, false));
     return true;
+}
+
+// The close writes the WAL back. With the earlier stamp, the next update would compare every page.
+Status FileCopy::close_recovered(FileView& view, Pack& pack, const PackedFile& packed) {
+    const Result<File> file = File::open_unchecked(path_, File::Mode::read);
+    if (!file) return ok_status();
+    truncation_ = TruncationWatch(file->fd());
+    view.close();
+    const Result<FileStamp> stamp = stamp_of(path_);
+    if (stamp && stamp->identity() == known_.place.stamp.identity() &&
+        !path_exists(path_ + "-wal")) {
+        known_.last_changes = {};
+        TANIST_TRY(record_changes(pack, packed, {}));
+        TANIST_TRY(record_closed(packed));
+        check_content(packed.page_bytes, [&](auto... page) { return file->read_at(page...); });
+    }
+    truncation_ = {};
+    return ok_status();
 }
 
 Status FileCopy::save(FileView& view, uint64_t room_after) {

@@ -57,6 +57,7 @@ class FileCopy {
     Result<bool> is_needless_link(Pack& pack, const PackedFile& packed) const;
     Result<bool> needs_saving(Pack& pack, const PackedFile& packed) const;  // if it differs
     Result<bool> refresh(FileView& view);
+    Status close_recovered(FileView& view, Pack& pack, const PackedFile& packed);
     Status save(FileView& view, uint64_t room_after);
     // `pages` are those that the file lacked when it had the stamp `compared`.
     Status write(Pack& pack, const PackedFile& packed, PageList pages, FileStamp compared,
