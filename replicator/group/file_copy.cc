@@ -64,6 +64,20 @@ Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& pack
     return outdates;
 }
 
+// An operator may have removed or changed the copy at `path`.
+bool is_saved_as(FileView& view, const std::string& path) {
+    const Result<File> copy = File::open_unchecked(path, File::Mode::read);
+    if (!copy || path_exists(path + "-wal")) return false;
+    Bytes image(view.page_bytes()), saved(view.page_bytes());
+    for (uint32_t pgno = 1; pgno <= view.pages(); ++pgno) {
+        if (view.is_interrupted() || !view.read(pgno, image) ||
+            !copy->read_exactly_at(uint64_t{pgno - 1} * saved.size(), saved) ||
+            !is_same_page(pgno, image, saved))
+            return false;
+    }
+    return view.check().ok();
+}
+
 // A long commit that does not fit would leave its frames on the disk of the other databases. A
 // reader may keep the WAL from restarting, so the commit begins after its `live_frames`.
 Result<uint64_t> room_to_commit(const std::string& path, const PackedFile& packed, size_t pages,
@@ -99,7 +113,10 @@ bool FileCopy::is_untouched() const {
 
 Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
     const Result<bool> done = follow(pack, bytes_max);
-    if (done && *done) doubted_ = false;
+    if (done && *done) {
+        doubted_ = false;
+        known_.saved_as.clear();
+    }
     return done;
 }
 
@@ -285,14 +302,18 @@ Status FileCopy::close_recovered(FileView& view, Pack& pack, const PackedFile& p
 
 Status FileCopy::save(FileView& view, uint64_t room_after) {
     const std::string folder = doubted_ ? layout_.diverged_files() : layout_.removed();
-    const std::string path = TANIST_TRY(dated_path(folder, name_));
-    TANIST_TRY(check_room("saving " + path_, view.bytes() + room_after, layout_.directory));
-    PageList all;
-    add_range(all, 0, view.pages());
-    TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
+    // An update may fail after its save again and again, as on a full disk below the group.
+    if (directory_of(known_.saved_as) != folder || !is_saved_as(view, known_.saved_as)) {
+        const std::string path = TANIST_TRY(dated_path(folder, name_));
+        TANIST_TRY(check_room("saving " + path_, view.bytes() + room_after, layout_.directory));
+        PageList all;
+        add_range(all, 0, view.pages());
+        TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
+        known_.saved_as = path;
+        note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", path}});
+    }
     doubted_ = false;
     known_.change = 0;  // so that a repeated write makes no second copy
-    note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", path}});
     return ok_status();
 }
 

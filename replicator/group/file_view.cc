@@ -409,10 +409,9 @@ Status FileView::check() {
 }
 
 Status FileView::copy_to(File& out, const PageList& pages) {
-    const bool may_end = interrupted_ != nullptr && bytes() > limits::kHugeWorkBytes;
     Bytes image(page_bytes_);
     for (const uint32_t pgno : pages) {
-        if (may_end && interrupted_->load()) return interrupted_update();
+        if (is_interrupted()) return interrupted_update();
         TANIST_TRY(read(pgno, image));
         TANIST_TRY(out.write_at(uint64_t{pgno - 1} * page_bytes_, image));
     }

@@ -57,6 +57,9 @@ class FileView {
     // While `flag` is set, copy_to() and close() do no work above limits::kHugeWorkBytes. The copy
     // is then busy, and the WAL stays as after a kill. The flag must outlive this object.
     void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
+    bool is_interrupted() const {
+        return interrupted_ != nullptr && interrupted_->load() && bytes() > limits::kHugeWorkBytes;
+    }
     // After an unfinished checkpoint, a file is shorter than its header says. If a program has it
     // open without a lock, that looks like a running copy. This call allows a recovery then.
     void await_no_copy() { awaits_copy_ = false; }

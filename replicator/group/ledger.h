@@ -32,6 +32,7 @@ struct KnownFile {
     // comparison of all pages. So each commit is written back at once, and the next checkpoint
     // writes nothing.
     bool has_other_writer = false;
+    std::string saved_as{};  // the last copy of this file, until an update has succeeded
 };
 
 // Equals no tag of a pack, because those are odd.

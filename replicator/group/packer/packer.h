@@ -124,6 +124,7 @@ class Packer {
         int64_t saved_tag = 0;   // see save_lost()
         std::future<Result<int64_t>> saving;
         RoomRefusal refusal;
+        std::string saved_as;  // see KnownFile; the ledger has no entry for a file without a tag
         Instant stepped_at;
         Instant committed_at;
         Instant waits_since;    // for a write-back, or for a thread to close the file

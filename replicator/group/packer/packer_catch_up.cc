@@ -70,6 +70,7 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     if (job.outcome.valid() && job.name == name) {
         if (is_running(job.outcome)) return false;
         ledger_.set(name, job.known);
+        work_.at(name).saved_as = job.known.saved_as;
         return has_settled(name, TANIST_TRY(job.outcome.get()));
     }
     if (!TANIST_TRY(check_readers(name))) return false;
@@ -85,6 +86,7 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     job.name = name;
     job.tag = packed.tag;
     job.known = ledger_.get(name);
+    job.known.saved_as = work_.at(name).saved_as;
     ledger_.distrust(name);  // a stop or a rename may miss a failed sync
     job.outcome = run_in_background([this, &job, doubted]() -> Result<bool> {
         const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
@@ -107,16 +109,18 @@ Result<bool> Packer::catch_up(const std::string& name) {
     NameSet doubted = TANIST_TRY(read_doubted(layout_));
     const bool is_doubted = doubted.erase(name) != 0;
     if (!TANIST_TRY(prepare_catch_up(name, is_doubted))) return false;
+    Work& work = work_.at(name);
     KnownFile known = ledger_.get(name);
+    known.saved_as = work.saved_as;
     const Result<bool> is_unwritten =
         update_durably(api_, layout_, *pack_, name, known, is_doubted, stopping_);
     ledger_.set(name, known);
+    work.saved_as = known.saved_as;
     if (!has_settled(name, TANIST_TRY(is_unwritten))) return false;
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     if (is_doubted) TANIST_TRY(write_names(layout_.doubted(), doubted));
     TANIST_TRY(pack_->set_place(name, {.identity = known.place.stamp.identity()}));
     // These updates have caused each event so far, or have undone its write.
-    Work& work = work_.at(name);
     work.overwritten = false;
     work.bypassed_at = {};
     work.writing_updates = 0;
