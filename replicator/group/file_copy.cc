@@ -116,6 +116,7 @@ Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
     if (done && *done) {
         doubted_ = false;
         known_.saved_as.clear();
+        known_.old_changes = {};
     }
     return done;
 }
@@ -124,10 +125,11 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     // No new reader would see a commit to a removed WAL.
     if (handle_ && wal_inodes_ != TANIST_TRY(wal_inodes(path_))) close();
     const auto found = TANIST_TRY(pack.find(name_));
+    target_.store(found ? found->tag : 0);
     if (found && known_.tag != 0 && known_.life == found->life && is_untouched()) {
         const PackedFile& packed = *found;
         if (packed.tag == known_.tag) return true;
-        auto pages = TANIST_TRY(pack.changed_since(packed, known_.tag));
+        auto pages = TANIST_TRY(changed_in_pack(pack, packed, known_));
         if (pages) {
             if (pages->size() > bytes_max / packed.page_bytes) return false;
             if (!TANIST_TRY(write_closed(pack, packed, *pages)))

@@ -32,6 +32,9 @@ class FileCopy {
     void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
     // For a primary, whose programs wait with the file open: see FileView::await_no_copy().
     void await_no_copy() { awaits_copy_ = false; }
+    void recall(OldChanges changes) { known_.old_changes = std::move(changes); }
+    // The tag that the running or last update() aims at. Any thread may call.
+    int64_t target() const { return target_.load(); }
     const std::string& name() const { return name_; }
     const KnownFile& known() const { return known_; }
     // True: update() will likely read the whole file. An open file's stamp is not checked.
@@ -83,6 +86,7 @@ class FileCopy {
     const std::string name_;
     const std::string path_;
     KnownFile known_;
+    std::atomic<int64_t> target_{0};
     bool doubted_;
     bool did_not_fit_ = false;  // the last new file has filled the disk
     bool avoids_connection_ = false;

@@ -81,13 +81,35 @@ Status refuse_own_node(const std::string& path) {
                    path + "-tanist");
 }
 
+Status OldChanges::extend(Pack& pack, const PackedFile& packed) {
+    const std::optional<PageList> more = TANIST_TRY(pack.changed_since(packed, to));
+    if (!more) {
+        *this = {.from = from};
+        return ok_status();
+    }
+    pages.insert(pages.end(), more->begin(), more->end());
+    normalize(pages, packed.pages);
+    to = packed.tag;
+    return ok_status();
+}
+
+Result<std::optional<PageList>> changed_in_pack(Pack& pack, const PackedFile& packed,
+                                                const KnownFile& known) {
+    std::optional<PageList> pages = TANIST_TRY(pack.changed_since(packed, known.tag));
+    if (pages || known.old_changes.to == 0 || known.old_changes.from != known.tag) return pages;
+    OldChanges old = known.old_changes;
+    TANIST_TRY(old.extend(pack, packed));
+    if (old.to != 0) pages = std::move(old.pages);
+    return pages;
+}
+
 Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& packed,
                                const KnownFile& known, uint32_t last) {
     PageList pages;
     uint32_t listed = 0;
     if (known.tag != 0) {
         auto of_file = view.changed_since(known.place);
-        const auto of_pack = pack.changed_since(packed, known.tag);
+        const auto of_pack = changed_in_pack(pack, packed, known);
         if (!of_file || !of_pack) return of_file ? of_pack.error() : of_file.error();
         if (*of_file && *of_pack) {
             pages = std::move(**of_file);

@@ -19,6 +19,16 @@
 
 namespace tanist {
 
+// The pack's states `from` and `to` of one file differ in these pages at most. The pack forgets its
+// oldest changes, and this outlasts them.
+struct OldChanges {
+    int64_t from = 0;
+    int64_t to = 0;  // 0: nothing is known
+    PageList pages{};
+    // Moves `to` to this state. If the pack lists no way there, nothing is known any more.
+    Status extend(Pack& pack, const PackedFile& packed);
+};
+
 // At `place` the file had the pages of the pack's state `tag`.
 struct KnownFile {
     int64_t tag = 0;  // 0: nothing is known
@@ -32,6 +42,7 @@ struct KnownFile {
     // comparison of all pages. So each commit is written back at once, and the next checkpoint
     // writes nothing.
     bool has_other_writer = false;
+    OldChanges old_changes{};
     std::string saved_as{};  // the last copy of this file, until an update has succeeded
 };
 
@@ -46,6 +57,9 @@ bool is_unchanged(const std::string& path, const FilePlace& place);
 bool has_no_later_wal(const std::string& path, const FilePlace& place);
 Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` exists
 
+// Pack::changed_since() for the known state.
+Result<std::optional<PageList>> changed_in_pack(Pack& pack, const PackedFile& packed,
+                                                const KnownFile& known);
 // The pages of either side, up to `last`, in which file and pack may differ. Requires: one page
 // size.
 Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& packed,

@@ -19,6 +19,7 @@ constexpr Nanos kRescanEvery = 60s;
 constexpr Nanos kLongWorkPoll = 5ms;
 // Making a file system durable may take seconds, for the data of other programs.
 constexpr size_t kFilesSyncedSingly = 200;
+constexpr int64_t kKeepChangesEvery = 4096;  // well below the length of the pack's list
 
 // SQLite creates the -wal before the -shm. If the -wal is newer, a later reader may have made it.
 // Only then are the processes searched, and only once.
@@ -269,6 +270,7 @@ Status Unpacker::unpack(Lsn applied) {
     if (!pack_) TANIST_TRY(open_pack());
     TANIST_TRY(pack_->begin_read());
     TANIST_TRY(find_changes());
+    TANIST_TRY(keep_old_changes());
     seen_ = applied;
     if (!follows_) TANIST_TRY(begin_to_follow());
     TANIST_TRY(update_files());
@@ -440,6 +442,29 @@ Status Unpacker::find_changes() {
     if (!is_complete || boot_now() >= scan_due_) TANIST_TRY(scan(true));
     return continue_scan(is_complete && !does_all() ? boot_now() + DirectoryWatch::kListingLongest
                                                     : Instant{INT64_MAX});
+}
+
+// In a busy group, the pack forgets a file's changes during one long update. The next update would
+// then compare the whole file and take as long, so that file would never catch up.
+Status Unpacker::keep_old_changes() {
+    if (std::abs(last_change_ - changes_kept_at_) < kKeepChangesEvery) return ok_status();
+    changes_kept_at_ = last_change_;
+    const auto extend = [this](const std::string& name, int64_t from, OldChanges& old) -> Status {
+        if (old.from != from) old = {from, from};
+        if (old.to == 0) return ok_status();
+        const std::optional<PackedFile> packed = TANIST_TRY(pack_->find(name));
+        return packed ? old.extend(*pack_, *packed) : ok_status();
+    };
+    for (LongWork& work : long_work_) {
+        if (work.copy) TANIST_TRY(extend(work.names[0], work.copy->target(), work.old_changes));
+    }
+    for (auto& [name, behind] : behind_) {
+        const auto known = ledger_.files().find(name);
+        if (known != ledger_.files().end() &&
+            known->second.place.stamp.bytes > limits::kLargeFileBytes)
+            TANIST_TRY(extend(name, known->second.tag, behind.old_changes));
+    }
+    return ok_status();
 }
 
 Status Unpacker::scan(bool is_routine) {

@@ -65,6 +65,7 @@ class Unpacker {
         bool is_touched = false;   // since that work began
         bool has_commits = false;  // false: the file is only new, renamed, deleted or suspected
         bool is_costly = false;    // a commit has many pages, or the file must be compared first
+        OldChanges old_changes{};  // of a large file
     };
     struct Open {
         std::shared_ptr<FileCopy> copy;
@@ -83,7 +84,9 @@ class Unpacker {
         bool is_overdue = false;  // false: it was known to be long
         std::vector<std::string> names;
         std::future<Worker::Then> then;
-        bool is_named = false;  // its first file has a problem
+        bool is_named = false;                   // its first file has a problem
+        std::shared_ptr<const FileCopy> copy{};  // of the first file, in a long update
+        OldChanges old_changes{};                // since its target()
     };
     enum class Wait { no, yes };
 
@@ -109,6 +112,7 @@ class Unpacker {
     Status open_pack();
     Status renew_pack(bool is_lent);
     Status find_changes();
+    Status keep_old_changes();
     Status scan(bool is_routine);
     Status continue_scan(Instant until);
     Status list_directories(Instant until, std::vector<std::string>& names);
@@ -170,9 +174,10 @@ class Unpacker {
     NameSet doubts_saved_;
     NameSet trusted_;
     int64_t last_change_ = 0;
-    Lsn seen_;                // `behind_` has every file that changed up to here
-    uint64_t bytes_max_ = 0;  // of a short task in this round
-    size_t open_most_ = 0;    // files after this round
+    int64_t changes_kept_at_ = 0;  // see keep_old_changes()
+    Lsn seen_;                     // `behind_` has every file that changed up to here
+    uint64_t bytes_max_ = 0;       // of a short task in this round
+    size_t open_most_ = 0;         // files after this round
     Nanos for_readers_{0};
     bool records_wait_ = false;
     Instant scan_due_;

@@ -138,6 +138,7 @@ void Unpacker::end_long_work(Wait wait) {
             Behind& again = touch(name);
             again.shown = work.began;
             again.has_commits = true;
+            if (name == work.names[0]) again.old_changes = std::move(work.old_changes);
         }
         return true;
     });
@@ -167,10 +168,13 @@ void Unpacker::report_long_work() {
 
 // A new copy joins `open_` only after its task, which may never begin.
 std::shared_ptr<FileCopy> Unpacker::copy_of(const std::string& name) {
-    if (const auto open = open_.find(name); open != open_.end()) return open->second.copy;
-    auto copy =
-        std::make_shared<FileCopy>(api_, layout_, name, ledger_.get(name), is_doubted(name));
+    const auto open = open_.find(name);
+    auto copy = open != open_.end() ? open->second.copy
+                                    : std::make_shared<FileCopy>(
+                                          api_, layout_, name, ledger_.get(name), is_doubted(name));
     copy->interrupt_at(interrupted_);
+    if (const auto behind = behind_.find(name); behind != behind_.end())
+        copy->recall(behind->second.old_changes);
     return copy;
 }
 
@@ -297,6 +301,7 @@ void Unpacker::begin_long_update(std::vector<std::string> names, std::shared_ptr
     });
     if (!then.valid()) return updated(names[0], copies[0], needs_thread(names[0]));
     add_long_work(std::move(names), std::move(then), false);
+    long_work_.back().copy = copies[0];
 }
 
 // -- comparing
