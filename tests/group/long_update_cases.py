@@ -1,0 +1,119 @@
+"""While a replica writes one large database, its pack and its other databases go on."""
+import struct
+
+from groups import *
+
+SYS_CACHESTAT = 451
+
+
+def set_up(lab, megabytes=0):
+    """The links `slow` and `hangs` name a file. `slow` counts for a new file, and `hangs` for a WAL."""
+    create('a/x.db'), create('a/y.db', 1, megabytes=megabytes)
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow', WRITES_HANG='hangs'):
+        lab.cluster()
+
+
+def begin_new_file(megabytes):
+    """Returns the digest of z.db, which the replica then writes at 5 MB a second."""
+    create('new', 1, megabytes=megabytes)
+    first = digest('new')
+    os.symlink('b/.z.db-tanist-new', 'slow'), os.rename('new', 'a/z.db'), eventually(lambda: os.path.exists('slow.seen'))
+    return first
+
+
+def read_on(lab):
+    """The replica's pack gets all commits, and the update then reads another MiB."""
+    eventually(lambda: not lab.databases('a')['pending']), insert(lab.waiting('a/x.db', 'applied:1'), 0)
+    for _ in range(2):
+        os.remove('slow.seen'), eventually(lambda: os.path.exists('slow.seen'))
+
+
+def frames_to_write_back(path):
+    index = pathlib.Path(path + '-shm').read_bytes()
+    return struct.unpack_from('I', index, 16)[0] - struct.unpack_from('I', index, 96)[0]
+
+
+def dirty_megabytes(path):
+    counts = (ctypes.c_uint64 * 5)()
+    with open(path, 'rb') as file:
+        if LIBC.syscall(SYS_CACHESTAT, file.fileno(), (ctypes.c_uint64 * 2)(), counts, 0) != 0:
+            raise Skipped('it needs Linux 6.5')
+    return counts[1] * os.sysconf('SC_PAGESIZE') >> 20
+
+
+def others_commit(lab, count):
+    """These rows stand for the commits of other databases. The next real one drops the oldest."""
+    with stock('a/.group') as pack:
+        last, transaction = pack.execute('BEGIN IMMEDIATE').execute('SELECT number, txn FROM changes ORDER BY number DESC').fetchone()
+        pack.executemany("INSERT INTO changes VALUES(?, ?, CAST('x.db' AS BLOB), NULL, 0, 1, NULL)",
+                         ((number, transaction + 1) for number in range(last + 1, (last + count) | 255)))
+        pack.execute('COMMIT')
+    for _ in range(2):
+        insert(lab.waiting('a/x.db', 'applied:1'), 0)
+
+
+@case
+def the_pack_is_written_back_while_a_replica_writes_a_huge_file(lab):
+    set_up(lab), begin_new_file(100)
+    lab.waiting('a/y.db', 'applied:1').execute('INSERT INTO ballast VALUES(randomblob(3000000))')
+    eventually(lambda: frames_to_write_back('b/.group') < 300)
+    assert not os.path.exists('b/z.db')
+
+
+for name, change in {
+    'are_rewritten': 'UPDATE ballast SET b = randomblob(1000000) WHERE rowid > 50',
+    'are_rewritten_twice': 'UPDATE ballast SET b = zeroblob(1000000) WHERE rowid > 55; UPDATE ballast SET b = 1 WHERE rowid > 50',
+    'are_cut_off': 'DELETE FROM ballast WHERE rowid > 50; VACUUM',
+    'are_too_many_to_keep': 'UPDATE ballast SET b = randomblob(1000000)',
+}.items():
+    def test(lab, change=change):
+        set_up(lab), os.symlink('b/z.db-wal', 'hangs')
+        first = begin_new_file(60)
+        for statement in change.split(';'):
+            lab.waiting('a/z.db').execute(statement), read_on(lab)
+        os.remove('slow'), eventually(lambda: os.path.exists('hangs.seen'))
+        assert digest('b/z.db') == first
+        os.remove('hangs'), become_equal('a', 'b')
+    test.__name__ = 'a_long_update_writes_one_state_although_its_last_pages_' + name
+    case(test)
+
+
+@case
+def a_long_update_ends_although_its_database_is_deleted_and_erased(lab):
+    set_up(lab), begin_new_file(40), os.remove('a/z.db'), eventually(lambda: lab.databases('a')['removed'])
+    read_on(lab), os.remove('slow'), eventually(lambda: removed('b') == [[1]])
+    with stock(glob.glob('b/.group-tanist/removed/*.db')[0]) as copy:
+        assert copy.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
+
+
+@case
+def a_long_update_that_outlasts_the_list_of_changes_needs_no_comparison_afterwards(lab):
+    set_up(lab, 20), os.symlink('b/y.db-wal', 'hangs')
+    (db := lab.waiting('a/y.db')).execute('INSERT INTO ballast VALUES(zeroblob(5000000))'), eventually(lambda: os.path.exists('hangs.seen'))
+    insert(db, 2), others_commit(lab, 40000), others_commit(lab, 40000), insert(db, 3)
+    before = lab.bytes_read('b')
+    os.remove('hangs'), shows('b/y.db', 1, 2, 3)
+    assert lab.bytes_read('b') - before < 25e6
+    become_equal('a', 'b')
+
+
+@case
+def a_replica_leaves_little_of_a_huge_new_file_for_a_later_sync(lab):
+    os.mkdir('b'), lab.own_machine('b'), set_up(lab), create('new', 1, megabytes=40), os.rename('new', 'a/z.db'), shows('b/z.db', 1)
+    assert dirty_megabytes('b/z.db') <= 8
+
+
+@case
+def a_replica_leaves_little_of_a_huge_commit_and_its_checkpoint_for_a_later_sync(lab):
+    os.mkdir('b'), lab.own_machine('b'), set_up(lab), os.symlink('b/y.db', 'hangs')
+    lab.waiting('a/y.db').execute('INSERT INTO ballast VALUES(zeroblob(40000000))'), eventually(lambda: os.path.exists('hangs.seen'))
+    assert dirty_megabytes('b/y.db-wal') <= 8
+    os.remove('hangs'), eventually(lambda: not os.path.exists('b/y.db-wal'))
+    assert dirty_megabytes('b/y.db') <= 8
+
+
+@case
+def a_promotion_keeps_the_wal_index_and_so_recovers_nothing(lab):
+    set_up(lab), os.pwrite(index := os.open('b/.group-shm', os.O_RDWR), b'unused', 120)  # a recovery clears these bytes
+    lab.fail_over(), insert(lab.connect('b/x.db'), 1)
+    assert os.pread(index, 6, 120) == b'unused'
