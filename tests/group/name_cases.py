@@ -22,7 +22,9 @@ def a_replica_mixes_no_databases_that_were_made_one_file(lab):
 
 @case
 def a_replica_neither_writes_nor_removes_a_link_that_never_was_its_database(lab):
-    create('a/x.db'), create('own', 7), lab.cluster(), os.link('own', 'b/y.db'), create('a/y.db', 1)
+    create('a/x.db'), create('own', 7), lab.cluster()
+    with lab.hanging_thread('b', 'apply'):  # a look before y.db has arrived would set the link aside
+        os.link('own', 'b/y.db'), create('a/y.db'), insert(lab.waiting('a/y.db'), 1)
     reports(lab, 'b', 'second name'), os.remove('b/y.db'), shows('b/y.db', 1)
     assert values('own') == [7]
 
