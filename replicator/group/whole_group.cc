@@ -41,19 +41,23 @@ Result<std::vector<std::string>> replicated_names(const SqliteApi& api, const La
     return names;
 }
 
+// `unfinished`: see PackJob::reuse(). The pack never shrinks, so each try must take the same room.
 Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
-                            Instant& committed) {
+                            PackedFile& unfinished, Instant& committed) {
     TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
     job.spare_no_room();
+    job.reuse(unfinished);
     for (RoomRefusal refusal;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());
             TANIST_TRY(pack.begin_write());
             committed = boot_now();
         }
-        if (TANIST_TRY(job.step(pack, view, refusal)))
+        const Result<bool> done = job.step(pack, view, refusal);
+        unfinished = job.file();
+        if (TANIST_TRY(done))
             return KnownFile{job.file().tag, view.place(), *marked, job.file().life,
                              job.file().change};
     }
@@ -75,9 +79,10 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
     for (const std::string& name : *names) {
         if (!check_name(name) || !ledger.refuse_if_served(name)) continue;
         FileView view(api, layout.path_of(name));
+        PackedFile unfinished;
         // The packer goes on trying, and reports the file.
         for (int polls = 0; polls < kFilePolls; ++polls, pause_for(kBetweenPolls)) {
-            const Result<KnownFile> known = pack_file(pack, view, name, committed);
+            const Result<KnownFile> known = pack_file(pack, view, name, unfinished, committed);
             if (pack.failed() || (!known && known.error().code == Errc::no_space))
                 return known.error();
             if (known) ledger.set(name, *known);
