@@ -17,6 +17,7 @@ namespace tanist {
 namespace {
 
 constexpr const char* kUnfinished = "-tanist-new";
+constexpr uint64_t kLogSpareBytes = 32u << 20;
 constexpr size_t kCopyStepBytes = 1u << 20;
 constexpr size_t kTimeDigits = 19;  // of the nanoseconds since 1970
 
@@ -75,6 +76,10 @@ Status link_or_copy(const std::string& from, const std::string& to) {
     if (!failed) return sync_directory(directory_of(to));
     const Result<File> in = File::open_unchecked(from, File::Mode::write);
     if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
+    // The log is on that disk, and a copy that does not fit would fill it at each try.
+    const uint64_t bytes = TANIST_TRY(in->stat()).bytes;
+    TANIST_TRY(
+        check_room("saving " + from, bytes + std::min(bytes, kLogSpareBytes), directory_of(to)));
     return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
 }
 
