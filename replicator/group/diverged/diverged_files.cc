@@ -61,29 +61,68 @@ Result<PackedFiles> doubt_equal_files(const SqliteApi& api, const Layout& layout
     return rest;
 }
 
+// The lines of Layout::saved_tags(): the tag of each saved state, and an entry for its copy.
+// A later step may fail, as for lack of room. More copies would take the room that this step needs.
+class SavedCopies {
+  public:
+    SavedCopies(const Layout& layout, Epoch primary) : layout_(layout), primary_(primary) {
+        const Result<NameSet> lines = read_names(layout.saved_tags());
+        for (const std::string& line : lines ? *lines : NameSet()) {
+            if (const size_t end = line.rfind('/'); end != std::string::npos)
+                earlier_[line.substr(0, end)] = line.substr(end + 1);
+        }
+    }
+    // True: an earlier try for this primary has saved that state, and its copy is still there.
+    bool has(const std::string& name, int64_t tag) {
+        const auto copy = earlier_.find(key_of(name, tag));
+        if (copy == earlier_.end() || !path_exists(layout_.diverged_files() + "/" + copy->second))
+            return false;
+        add(name, tag, copy->second);
+        return true;
+    }
+    // A deleted database has the tag 0.
+    void add(const std::string& name, int64_t tag, const std::string& copy) {
+        if (tag != 0) lines_.insert(std::to_string(tag));
+        lines_.insert(key_of(name, tag) + "/" + copy);
+    }
+    // A failure costs only second copies.
+    void write() const { static_cast<void>(write_names(layout_.saved_tags(), lines_)); }
+
+  private:
+    std::string key_of(const std::string& name, int64_t tag) const {
+        return std::to_string(primary_.value) + " " + std::to_string(tag) + " " + name;
+    }
+
+    const Layout& layout_;
+    const Epoch primary_;
+    std::map<std::string, std::string> earlier_;
+    NameSet lines_;
+};
+
 // The files enter the folder above `unfinished` when all of them are durable.
 Status save_files(const Layout& layout, Pack& pack, const PackedFiles& files,
-                  const std::vector<std::string>& deleted, const std::string& unfinished) {
+                  const std::vector<std::string>& deleted, const std::string& unfinished,
+                  SavedCopies& saved) {
     if (files.empty() && deleted.empty()) return ok_status();
     const std::string folder = directory_of(unfinished);
     TANIST_TRY(make_directory(directory_of(folder)));
     TANIST_TRY(check_room_for(layout, files));
-    NameSet tags;
     for (const auto& [name, packed] : files) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
         TANIST_TRY(extract(pack, packed, {path}));
-        tags.insert(std::to_string(packed.tag));
+        saved.add(name, packed.tag, base_name(path));
     }
     for (const std::string& name : deleted) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
         TANIST_TRY(File::open(path, File::Mode::create_new));
+        saved.add(name, 0, base_name(path));
     }
     TANIST_TRY(sync_file_system(unfinished));
     const std::vector<std::string> copies = TANIST_TRY(list_directory(unfinished));
     for (const std::string& copy : copies)
         TANIST_TRY(rename_path(unfinished + "/" + copy, folder + "/" + copy));
     TANIST_TRY(sync_directory(folder));
-    static_cast<void>(write_names(layout.saved_tags(), tags));  // it only spares second copies
+    saved.write();
     return ok_status();
 }
 
@@ -97,15 +136,19 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout,
         const bool is_copied = TANIST_TRY(diverged.copy_complete(copy));
         const auto pack = TANIST_TRY(Pack::open_to_read(api, is_copied ? copy : layout.db));
         const auto names = TANIST_TRY(pack->names_changed_by(diverged.transactions));
-        const auto deleted = TANIST_TRY(pack->names_deleted_by(diverged.transactions));
+        auto deleted = TANIST_TRY(pack->names_deleted_by(diverged.transactions));
         PackedFiles files;
         for (const std::string& name : names)
             files[name] = TANIST_TRY(pack->find(name)).value_or(PackedFile{});
+        SavedCopies copies(layout, diverged.primary);
+        std::erase_if(files,
+                      [&](const auto& one) { return copies.has(one.first, one.second.tag); });
+        std::erase_if(deleted, [&](const std::string& name) { return copies.has(name, 0); });
         const uint64_t saved_now =
             check_room_for(layout, files, kSyncSpareBytes) ? limits::kHugeWorkBytes : 0;
         if (diverged.is_cut && !is_copied)
             files = TANIST_TRY(doubt_equal_files(api, layout, *pack, files, saved_now));
-        return save_files(layout, *pack, files, deleted, unfinished);
+        return save_files(layout, *pack, files, deleted, unfinished, copies);
     };
     // A failed attempt is repeated, so it must leave no copy behind.
     const auto clean = [&] {

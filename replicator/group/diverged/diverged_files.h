@@ -17,6 +17,7 @@ struct DivergedPack {
     std::function<Result<bool>(const std::string& path)> copy_complete;
     // The log will drop the transactions. So no unpacker runs before a sync has replaced the pack.
     bool is_cut = false;
+    Epoch primary{};  // the epoch of that primary
 };
 
 // Copies at least the databases that those transactions have changed to Layout::diverged_files().

@@ -77,7 +77,8 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
         return copy_at_log_end(site_.api, site_.layout, *log, path);
     };
     const auto save_files = [&](uint64_t transactions) {
-        return save_changed_files(site_.api, site_.layout, {transactions, copy_complete, cuts});
+        return save_changed_files(site_.api, site_.layout,
+                                  {transactions, copy_complete, cuts, found.primary_epoch});
     };
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
     if (has_files && !cuts) TANIST_TRY(save_files(INT64_MAX));
