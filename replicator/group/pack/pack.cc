@@ -7,9 +7,7 @@
 
 #include "replicator/base/limits.h"
 #include "replicator/os/file.h"
-#include "replicator/os/priority.h"
 #include "replicator/os/random.h"
-#include "replicator/shm/failed_wal_sync.h"
 
 namespace tanist {
 namespace {
@@ -33,7 +31,6 @@ constexpr size_t kListedPagesMax = 1u << 18;
 constexpr size_t kRecalledPagesMax = 4096;  // well beyond the usual length of a WAL
 constexpr size_t kRecalledOfChange = 4;
 constexpr size_t kRecalledInRow = 8;
-constexpr uint32_t kWriteBackEvery = 1000;  // frames
 
 // A staged page has the negative key.
 int64_t key_of(int64_t id, uint32_t pgno) { return id << 32 | pgno; }
@@ -92,28 +89,6 @@ void add_range(PageList& list, uint32_t after, uint32_t last) {
     while (after < last) list.push_back(++after);
 }
 
-// If a writer restarts the WAL while a checkpoint begins, SQLite before 3.51.3 loses commits. No
-// writer can do that while we hold CHECKPOINT and some frame is not written back.
-Status write_back_safely(const SqliteApi& api, SqliteHandle& owner) {
-    const auto second = TANIST_TRY(SqliteHandle::open(api, owner.path(), {.busy_timeout_ms = 0}));
-    second->share_exclusive_locks_of(owner);
-    TANIST_TRY(owner.lock(kLockCheckpoint, 1, true));
-    const auto header = owner.header();
-    const Result<WalCheckpointInfo> info = owner.checkpoint_info();
-    Result<SqliteHandle::Checkpointed> done = SqliteHandle::Checkpointed{};
-    if (header && *header && info && info->backfilled < (*header)->max_frame)
-        done = second->checkpoint_passive();
-    // SQLite syncs only a complete checkpoint. That one holds commits up, and would sync these
-    // pages, too.
-    if (const Status synced = done && done->wal_frames != 0 ? second->sync_db() : ok_status();
-        !synced) {
-        static_cast<void>(second->forget_backfill());
-        done = synced.error();
-    }
-    owner.unlock(kLockCheckpoint, 1, true);
-    return done ? ok_status() : done.error();
-}
-
 Status Pack::create(const SqliteApi& api, const std::string& path) {
     TANIST_TRY(File::open(path, File::Mode::create_new));  // private, as any of the files may be
     auto handle = TANIST_TRY(SqliteHandle::open(api, path, {.switch_to_wal = true}));
@@ -124,13 +99,14 @@ Status Pack::create(const SqliteApi& api, const std::string& path) {
 
 Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string& path) {
     auto handle = TANIST_TRY(SqliteHandle::open(api, path, {.leaves_wal_as_found = true}));
-    // SQLite's own checkpoint runs only if write_back_when_due() does not keep up for seconds.
-    TANIST_TRY(handle->run(
-        "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=12000; PRAGMA busy_timeout=50;"
-        "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
-        "PRAGMA secure_delete=ON"));
+    TANIST_TRY(
+        handle->run("PRAGMA synchronous=NORMAL; PRAGMA busy_timeout=50;"
+                    "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
+                    "PRAGMA secure_delete=ON"));
     const FileStat file = TANIST_TRY(stat_path(path));
-    return std::unique_ptr<Pack>(new Pack(api, std::move(handle), file.id()));
+    std::unique_ptr<Pack> pack(new Pack(api, std::move(handle), file.id()));
+    TANIST_TRY(pack->checkpoint_in_commits(true));
+    return pack;
 }
 
 Result<std::unique_ptr<Pack>> Pack::open_to_read(const SqliteApi& api, const std::string& path) {
@@ -161,37 +137,6 @@ Status Pack::begin_write() {
 }
 
 Status Pack::commit() { return sql_.run("COMMIT"); }
-
-uint64_t Pack::wal_generation() {
-    const auto header = handle_->header();
-    const WalSalt salt =
-        header && *header && (*header)->max_frame != 0 ? (*header)->salt : WalSalt{};
-    return tanist::wal_generation(salt.salt1, salt.salt2);
-}
-
-// After a failure the frames stay in the WAL, and the engine's restart reports the cause.
-void Pack::write_back_when_due(const Control& control) {
-    if (is_running(write_back_)) return;
-    const auto header = handle_->header();
-    if (!header || !*header) return;
-    const uint32_t frames = (*header)->max_frame;
-    if (frames < write_back_began_at_) write_back_began_at_ = 0;  // the WAL was restarted
-    if (frames < write_back_began_at_ + kWriteBackEvery) return;
-    write_back_began_at_ = frames;
-    // A file that has replaced the pack must not get this WAL.
-    if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->id() != id_)
-        return;
-    write_back_ =
-        run_in_background([&api = api_, &control, path = handle_->path(), wal = wal_generation()] {
-            name_thread("tanist-ckpt");
-            give_way(kShippingGivesWay);
-            // The second pass leaves only a few frames for the restart, which commits wait for.
-            const auto own = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});
-            if (!own || (write_back_safely(api, **own) && write_back_safely(api, **own))) return;
-            // If the checkpoint's sync of the WAL has failed, this descriptor learns of it, too.
-            if (!(*own)->sync_wal()) record_failed_sync(control, wal);
-        });
-}
 
 Error Pack::damaged() const {
     return corrupt(handle_->path() +

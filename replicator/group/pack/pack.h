@@ -91,6 +91,7 @@ class Pack {
     Status sync() { return handle_->sync_wal(); }
     uint64_t wal_generation();  // see shm/failed_wal_sync.h; 0: it is empty, or restarts
     // Begins a passive checkpoint on another thread if the WAL has grown. No commit waits for it.
+    // Call it between transactions, and also while nothing commits: a long reader may have ended.
     // A failed sync of the WAL is recorded in `control`, which must outlive this object.
     void write_back_when_due(const Control& control);
     // While `flag` is set, read() fails with busy. The flag must outlive this object.
@@ -176,6 +177,7 @@ class Pack {
     Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle, FileId id)
         : api_(api), handle_(std::move(handle)), sql_(api, *handle_), id_(id) {}
     Status check_schema();
+    Status checkpoint_in_commits(bool does);
     Error damaged() const;
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
     Status read_stored(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base);
@@ -196,6 +198,7 @@ class Pack {
     uint64_t file_bytes_max_ = limits::kLargeFileBytes;
     std::optional<KeptFile> kept_;
     std::future<void> write_back_;
+    bool has_long_backlog_ = false;     // of frames; no commit runs a checkpoint then
     uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
     int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet
     int64_t change_ = 0;                // the number of its last change

@@ -142,6 +142,7 @@ void Packer::run() {
         } else if (!draining_) {
             if (boot_now() >= stamps_due_) {
                 compare_stamps();
+                if (pack_) pack_->write_back_when_due(control_);
                 ledger_.set_problem(".files", restore_own_files());
                 ledger_.set_problem(".hangs", check_reads(kHangIsProblemAfter));
             }
@@ -376,6 +377,7 @@ void Packer::show() {
 Status Packer::open_pack() {
     if (pack_) return pack_->begin_write();
     pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
+    pack_->write_back_when_due(control_);
     TANIST_TRY(pack_->begin_write());
     const std::vector<int64_t> untidy = TANIST_TRY(pack_->untidy());
     untidy_ = {untidy.begin(), untidy.end()};

@@ -34,6 +34,9 @@ constexpr uint32_t kLongFrames = 4000;
 constexpr uint32_t kFewFrames = 256;
 // If a pack's write-back leaves more frames, the disk is slow. A restart would stall the packer.
 constexpr uint32_t kFewFramesOfPack = 64;
+// The packer gives so long a backlog to a thread within a second (group/pack/pack_write_back.cc).
+constexpr uint32_t kBacklogFramesOfPack = 12000;
+constexpr Nanos kLeaveToPackerFor = 3s;
 constexpr int kPassesMax = 3;
 // A disk that takes longer gets only one pass, because nothing is captured meanwhile. Writers wait
 // for such a disk only if the WAL has half of its bound.
@@ -219,6 +222,15 @@ Status Capturer::State::restart_when_due(Instant now) {
     return ok_status();
 }
 
+// Nothing is captured during the engine's write-back, so all databases of a group would wait for
+// it. If the packer's thread fails, the engine tries later, and reports the cause.
+bool Capturer::State::leaves_backlog_to_packer() const {
+    return handle.path().ends_with(Layout::kPack) &&
+           boot_now() - wal_was_kept_at < kLeaveToPackerFor &&
+           known.wal.frame >
+               uint64_t{read_checkpoint_info(index).backfilled} + kBacklogFramesOfPack;
+}
+
 // False: another process was in the way. Nothing changed except what is written back.
 Result<bool> Capturer::State::restart(Nanos patience) {
     if (file_change == FileChange::restored) return false;
@@ -231,7 +243,11 @@ Result<bool> Capturer::State::restart(Nanos patience) {
         if (!taken || !*taken) return taken;
         checkpoint_held_since = now;
     }
-    if (TANIST_TRY(handle.is_wal_kept_by_reader())) return false;
+    if (TANIST_TRY(handle.is_wal_kept_by_reader())) {
+        wal_was_kept_at = boot_now();
+        return false;
+    }
+    if (leaves_backlog_to_packer()) return false;
     // If the file has another program's WAL, its frames would be written back as ours.
     Result<bool> ready = wal_file_is_known();
     if (!ready || !*ready) return ready;

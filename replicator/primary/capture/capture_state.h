@@ -201,6 +201,7 @@ struct Capturer::State {
     bool writer_writes_back(Instant now);
     void record_pace(Instant now);
     bool wal_keeps_growing() const;
+    bool leaves_backlog_to_packer() const;
     bool writer_is_fast(Instant now) const;
     Result<bool> hold_checkpoint(Instant now, const WalCheckpointInfo& info);
     Result<bool> restart(Nanos patience);
@@ -313,6 +314,7 @@ struct Capturer::State {
     uint32_t gave_up_at_frame = 0;
     uint64_t first_beyond_bytes = 0;  // the first length of this WAL that was seen beyond its bound
     Instant restartable_since;
+    Instant wal_was_kept_at = boot_now();  // by a reader, or by the replica before a promotion
     // Duration of the last write-back. The initial value counts as neither quick nor slow.
     Nanos write_back_took = std::chrono::milliseconds(50);
     Instant restart_not_before;
