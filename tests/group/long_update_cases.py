@@ -117,3 +117,27 @@ def a_promotion_keeps_the_wal_index_and_so_recovers_nothing(lab):
     set_up(lab), os.pwrite(index := os.open('b/.group-shm', os.O_RDWR), b'unused', 120)  # a recovery clears these bytes
     lab.fail_over(), insert(lab.connect('b/x.db'), 1)
     assert os.pread(index, 6, 120) == b'unused'
+
+
+@case
+def a_file_that_leaves_and_returns_during_a_long_update_gets_no_page_of_the_other_one(lab):
+    def rename(count, *pairs):
+        [os.rename(*pair) for pair in pairs], eventually(lambda: lab.databases('a')['renamed'] == count and not lab.databases('a')['pending'])
+        insert(lab.waiting('a/x.db', 'applied:1'), 0)
+    set_up(lab, 1), create('new', 2, megabytes=1)
+    with stock('b/y.db') as reader, contextlib.closing(lab.waiting('a/y.db', 'applied:1')) as db:
+        reader.execute('SELECT * FROM t').fetchall(), insert(db, 11), os.symlink('b/y.db', 'hangs')
+        db.execute("PRAGMA tanist_ack='durable:1'").execute('INSERT INTO ballast VALUES(randomblob(5000000))'), eventually(lambda: os.path.exists('hangs.seen'))
+    rename(1, ('a/y.db', 'a/t.db'), ('new', 'a/y.db'))
+    os.symlink('b/y.db-wal', 'next'), os.rename('next', 'hangs'), os.remove('hangs.seen'), eventually(lambda: os.path.exists('hangs.seen'))
+    rename(2, ('a/t.db', 'a/y.db')), os.remove('hangs'), become_equal('a', 'b')
+
+
+@case
+def commits_do_not_wait_for_the_write_back_of_what_a_long_reader_has_kept_in_the_pack(lab):
+    set_up(lab)
+    with stock('a/.group') as backup:
+        backup.execute('BEGIN').execute('SELECT * FROM files').fetchall()
+        lab.waiting('a/y.db').execute('INSERT INTO ballast VALUES(zeroblob(80000000))'), os.symlink('a/.group', 'hangs')
+    insert(db := lab.waiting('a/x.db'), 1), eventually(lambda: os.path.exists('hangs.seen')), insert(db, 2), os.remove('hangs')
+    eventually(lambda: os.path.getsize('a/.group-wal') < 70e6)

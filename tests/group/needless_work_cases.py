@@ -66,3 +66,45 @@ def a_reader_that_cannot_write_and_closes_last_costs_no_comparison(lab):
     pathlib.Path('b/x.db-journal').touch(), os.remove('b/x.db-journal')  # causes a look, as each scan does
     eventually(lambda: not os.path.exists('b/x.db-wal')), insert(db, 2)
     assert lab.bytes_read('b') - before < 10e6 and values('b/x.db') == [1, 2]
+
+
+@case
+def a_new_primary_does_not_save_a_foreign_file_on_a_full_disk_at_each_try(lab):
+    os.makedirs('a/t', 0o700), os.mkdir('b', 0o700), lab.mount('b/t', '-t', 'tmpfs', '-o', 'size=16m,mode=700', 'tmpfs')
+    create('a/t/x.db', 1, megabytes=2), create('b/t/x.db', 7, megabytes=1), lab.must('init', 'a', '--pattern', 't/*.db')
+    with full_disk('b/t'):
+        os.truncate('b/t/filler', os.path.getsize('b/t/filler') - 300000), lab.start('b'), lab.add('a', 'b'), lab.start('a')
+        eventually(lambda: 'x.db' in str(lab.databases('b'))), lab.fail_over(), eventually(lambda: 'lacks commits' in str(lab.databases('b')))
+    insert(lab.connect('b/t/x.db'), 2)
+    assert 1 <= (removed('b') + lab.saved('b')).count([7]) <= 3  # by replica, promotion and primary
+
+
+@case
+def a_former_primary_whose_tail_does_not_fit_saves_its_databases_once(lab):
+    lab.small_disk('a'), create('a/x.db', 1, megabytes=6), create('a/y.db'), lab.cluster('ab', '--log-bytes-max', '1MiB'), lab.kill('b')
+    run('a/y.db', 'INSERT INTO t VALUES(2)'), eventually(lambda: lab.must('status', 'a')['log']['end'] > 1), lab.kill('a'), lab.start('b'), lab.fail_over()
+    db = lab.connect('b/y.db')
+    eventually(lambda: db.execute('REPLACE INTO ballast(rowid, b) VALUES(1, randomblob(400000))') and lab.must('status', 'b')['log']['first'] > 4)
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - (11 << 20)), lab.start('a'), eventually(lambda: 'are not saved' in open('a.log').read())
+    become_equal('b', 'a')
+    assert lab.saved('a').count([1]) == 1
+
+
+@case
+def a_deleted_database_of_another_disk_is_not_copied_unless_it_fits(lab):
+    lab.small_disk('b'), lab.small_disk('b/t'), os.mkdir('a/t'), create('a/t/x.db', 1, megabytes=20)
+    lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster('ab', '--log-bytes-max', '8MiB')
+    with full_disk('b'):
+        os.truncate('b/filler', os.path.getsize('b/filler') - 19_000_000), os.remove('a/t/x.db')
+        eventually(lambda: 'x.db needs' in str(lab.databases('b')))
+    eventually(lambda: removed('b') == [[1]])
+
+
+@case
+def init_beside_a_program_that_interrupts_its_reads_stores_the_file_once(lab):
+    create('a/x.db', megabytes=30)
+    init = beside(lab.must, 'init', 'a')
+    while not concurrent.futures.wait([init], 0.04).done:
+        run('a/x.db', 'INSERT INTO t VALUES(1)')
+    assert init.result() and os.path.getsize('a/.group') < 40e6

@@ -52,13 +52,16 @@ def a_restore_by_one_slow_write_reaches_the_replica(lab):
     shows('b/x.db', 1)
 
 
-@case
-def a_deletion_waits_for_its_copy_over_another_database(lab):
-    create('a/x.db', 1, megabytes=20), create('a/y.db'), lab.cluster(ack='durable:1')
-    with narrow_link(lab):
-        shutil.copy('a/x.db', 'a/y.db'), os.remove('a/x.db'), pass_grace_time(lab)
-    eventually(lambda: 'removed' in events())
-    assert events()[-2:] == ['replaced', 'removed']
+for journal in 'wal', 'delete':
+    def test(lab, journal=journal):
+        create('a/x.db', 1, megabytes=20, journal=journal), create('a/y.db', journal=journal), lab.cluster(ack='durable:1')
+        with narrow_link(lab):
+            shutil.copy('a/x.db', 'a/y.db'), os.remove('a/x.db'), pass_grace_time(lab)
+            with stock('a/.group', 'ro') as pack:
+                assert pack.execute('SELECT count(*) FROM files WHERE name NOT NULL AND pages > 1000').fetchone() == (1,)
+        become_equal('a', 'b')
+    test.__name__ = 'a_deletion_waits_for_its_copy_over_another_database_in_journal_mode_' + journal
+    case(test)
 
 
 @case
