@@ -108,3 +108,27 @@ def init_beside_a_program_that_interrupts_its_reads_stores_the_file_once(lab):
     while not concurrent.futures.wait([init], 0.04).done:
         run('a/x.db', 'INSERT INTO t VALUES(1)')
     assert init.result() and os.path.getsize('a/.group') < 40e6
+
+
+def discard_commit(lab, value, *names, old='a', new='b'):
+    """Only c has the commit, and c is stopped when the other replica takes over."""
+    lab.kill(new), [(run(f'{old}/{name}', f'INSERT INTO t VALUES({value})'), shows('c/' + name, 1, value)) for name in names]
+    lab.kill(old), lab.stop('c'), lab.start(new), lab.fail_over(old, new)
+
+
+@case
+def a_repeated_save_of_diverged_databases_keeps_a_huge_one_too(lab):
+    create('a/x.db', 1, megabytes=68), create('a/y.db', 1), lab.cluster('abc'), discard_commit(lab, 2, 'x.db', 'y.db')
+    (audit := pathlib.Path('c/.group-tanist/audit.log')).unlink(missing_ok=True), audit.mkdir(), lab.start('c')
+    eventually(lambda: 'are not saved' in open('c.log').read() and not os.path.exists('c/.group-tanist/doubted'))
+    audit.rmdir(), shows('c/x.db', 1), shows('c/y.db', 1)
+    assert lab.saved('c') == [[1, 2]] * 2
+
+
+@case
+def a_node_that_loses_its_log_twice_saves_its_diverged_databases_twice(lab):
+    create('a/x.db', 1), lab.cluster('abc')
+    for old, new, value in ('a', 'b', 2), ('b', 'a', 3):
+        discard_commit(lab, value, 'x.db', old=old, new=new), shutil.rmtree('c/.group-tanist/log'), lab.start('c'), shows('c/x.db', 1)
+        lab.start(old), lab.streams(new, 2)
+    assert [values(path) for path in sorted(glob.glob('c/.group-tanist/diverged/files/*.db'))] == [[1, 2], [1, 3]]
