@@ -358,7 +358,9 @@ Status check_asked(std::span<const PolledStatus> answers) {
 
 std::vector<Member> unreached_by(const PolledStatus& said, std::vector<Member> members) {
     std::erase_if(members, [&](const Member& member) {
-        return at(said.reaches, member.endpoint.c_str()) != false;
+        // A new member probes its own endpoint until the list has its key.
+        return said.key == to_string(member.key) ||
+               at(said.reaches, member.endpoint.c_str()) != false;
     });
     return members;
 }
