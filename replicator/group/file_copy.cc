@@ -259,7 +259,8 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     }
     const uint64_t room =
         TANIST_TRY(room_to_commit(path_, packed, differing.size(), view.place().wal.max_frame));
-    if (saves && !is_equal) TANIST_TRY(save(view, room));
+    if (saves && !is_equal)
+        TANIST_TRY(save(view, room, [&] { return pack.renew_when_due(packed); }));
     // The close of the view's connection changes the stamp, too.
     const bool renews_stamp = view.is_kept() && TANIST_TRY(stamp_of(path_)) == view.place().stamp;
     known_.life = packed.life;
@@ -302,7 +303,8 @@ Status FileCopy::close_recovered(FileView& view, Pack& pack, const PackedFile& p
     return ok_status();
 }
 
-Status FileCopy::save(FileView& view, uint64_t room_after) {
+Status FileCopy::save(FileView& view, uint64_t room_after,
+                      const std::function<Status()>& meanwhile) {
     const std::string folder = doubted_ ? layout_.diverged_files() : layout_.removed();
     // An update may fail after its save again and again, as on a full disk below the group.
     if (directory_of(known_.saved_as) != folder || !is_saved_as(view, known_.saved_as)) {
@@ -310,7 +312,8 @@ Status FileCopy::save(FileView& view, uint64_t room_after) {
         TANIST_TRY(check_room("saving " + path_, view.bytes() + room_after, layout_.directory));
         PageList all;
         add_range(all, 0, view.pages());
-        TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
+        TANIST_TRY(write_new_file(path, true,
+                                  [&](File& out) { return view.copy_to(out, all, meanwhile); }));
         known_.saved_as = path;
         note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", path}});
     }

@@ -61,7 +61,7 @@ class FileCopy {
     Result<bool> needs_saving(Pack& pack, const PackedFile& packed) const;  // if it differs
     Result<bool> refresh(FileView& view);
     Status close_recovered(FileView& view, Pack& pack, const PackedFile& packed);
-    Status save(FileView& view, uint64_t room_after);
+    Status save(FileView& view, uint64_t room_after, const std::function<Status()>& meanwhile);
     // `pages` are those that the file lacked when it had the stamp `compared`.
     Status write(Pack& pack, const PackedFile& packed, PageList pages, FileStamp compared,
                  uint64_t bytes_max);

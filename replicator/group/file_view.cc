@@ -408,12 +408,16 @@ Status FileView::check() {
     return counts && stamp && *stamp == place_.stamp ? ok_status() : changed();
 }
 
-Status FileView::copy_to(File& out, const PageList& pages) {
+Status FileView::copy_to(File& out, const PageList& pages,
+                         const std::function<Status()>& meanwhile) {
     Bytes image(page_bytes_);
     for (const uint32_t pgno : pages) {
         if (is_interrupted()) return interrupted_update();
+        if (meanwhile) TANIST_TRY(meanwhile());
         TANIST_TRY(read(pgno, image));
-        TANIST_TRY(out.write_at(uint64_t{pgno - 1} * page_bytes_, image));
+        const uint64_t offset = uint64_t{pgno - 1} * page_bytes_;
+        TANIST_TRY(out.write_at(offset, image));
+        if (ends_write_back_step(offset, image.size())) out.begin_write_back();
     }
     TANIST_TRY(out.truncate(bytes()));
     return check();

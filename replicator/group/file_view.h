@@ -116,7 +116,8 @@ class FileView {
     // As given to commit_moved(); 0 from an earlier version. Nothing: the database was not moved.
     Result<std::optional<int64_t>> successor();
     Status check();
-    Status copy_to(File& out, const PageList& pages);  // includes check()
+    // Includes check(). Calls `meanwhile` before each page, and ends if that fails.
+    Status copy_to(File& out, const PageList& pages, const std::function<Status()>& meanwhile = {});
 
     // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
     Status keep();

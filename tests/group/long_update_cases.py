@@ -60,6 +60,15 @@ def the_pack_is_written_back_while_a_replica_writes_a_huge_file(lab):
     assert not os.path.exists('b/z.db')
 
 
+@case
+def the_pack_is_written_back_while_a_replica_saves_a_replaced_file(lab):
+    set_up(lab, 5), create('new', 2, megabytes=5), os.symlink('removed/*', 'slow'), os.rename('new', 'a/y.db')
+    eventually(lambda: os.path.exists('slow.seen'))
+    lab.waiting('a/x.db', 'applied:1').execute('INSERT INTO ballast VALUES(randomblob(3000000))')
+    eventually(lambda: frames_to_write_back('b/.group') < 300)
+    assert values('b/y.db') == [1]
+
+
 for name, change in {
     'are_rewritten': 'UPDATE ballast SET b = randomblob(1000000) WHERE rowid > 50',
     'are_rewritten_twice': 'UPDATE ballast SET b = zeroblob(1000000) WHERE rowid > 55; UPDATE ballast SET b = 1 WHERE rowid > 50',

@@ -100,6 +100,8 @@ class Pack {
     // that state's pages, although the transaction moves on. Other functions may see later commits.
     // Requires: a transaction that only reads.
     void keep_file(std::string name);
+    // Moves that transaction on, as each read() does. Call it often during work without reads.
+    Status renew_when_due(const PackedFile& file);
     // After keep_file(), this ends the transaction. Otherwise it does nothing.
     void release_file();
     // If this is true, close the pack. That rolls its transaction back.

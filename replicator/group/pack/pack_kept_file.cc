@@ -26,15 +26,19 @@ void Pack::release_file() {
     static_cast<void>(commit());  // failed() reports it
 }
 
+Status Pack::renew_when_due(const PackedFile& file) {
+    if (!kept_ || boot_now() < kept_->renewal_due) return ok_status();
+    const Result<bool> renewed = renew_transaction(file);
+    if (!renewed && failed()) return renewed.error();
+    // After any other failure, the present transaction still serves.
+    const bool goes_on = renewed && *renewed;
+    if (!goes_on) kept_->spare.reset();
+    kept_->renewal_due = boot_now() + (goes_on ? kRenewEvery : kRetryRenewalAfter);
+    return ok_status();
+}
+
 Status Pack::read_kept(const PackedFile& file, uint32_t pgno, MutableBytes image) {
-    if (boot_now() >= kept_->renewal_due) {
-        // The present transaction serves in any case.
-        const Result<bool> renewed = renew_transaction(file);
-        if (!renewed && failed()) return renewed.error();
-        const bool goes_on = renewed && *renewed;
-        if (!goes_on) kept_->spare.reset();
-        kept_->renewal_due = boot_now() + (goes_on ? kRenewEvery : kRetryRenewalAfter);
-    }
+    TANIST_TRY(renew_when_due(file));
     const auto found = kept_->images.find(pgno);
     if (found == kept_->images.end())
         return read_stored(kept_->newest.value_or(file), pgno, image, nullptr);
