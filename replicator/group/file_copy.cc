@@ -115,7 +115,7 @@ Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
     const Result<bool> done = follow(pack, bytes_max);
     if (done && *done) {
         doubted_ = false;
-        known_.saved_as.clear();
+        tries_.saved_as.clear();
         known_.old_changes = {};
     }
     return done;
@@ -307,14 +307,14 @@ Status FileCopy::save(FileView& view, uint64_t room_after,
                       const std::function<Status()>& meanwhile) {
     const std::string folder = doubted_ ? layout_.diverged_files() : layout_.removed();
     // An update may fail after its save again and again, as on a full disk below the group.
-    if (directory_of(known_.saved_as) != folder || !is_saved_as(view, known_.saved_as)) {
+    if (directory_of(tries_.saved_as) != folder || !is_saved_as(view, tries_.saved_as)) {
         const std::string path = TANIST_TRY(dated_path(folder, name_));
         TANIST_TRY(check_room("saving " + path_, view.bytes() + room_after, layout_.directory));
         PageList all;
         add_range(all, 0, view.pages());
         TANIST_TRY(write_new_file(path, true,
                                   [&](File& out) { return view.copy_to(out, all, meanwhile); }));
-        known_.saved_as = path;
+        tries_.saved_as = path;
         note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", path}});
     }
     doubted_ = false;
@@ -440,7 +440,7 @@ Status FileCopy::record_wal() {
 
 // The first try is not checked: a file system may compress, or report no size.
 Status FileCopy::check_room_for_retry(const PackedFile& packed) const {
-    if (!did_not_fit_) return ok_status();
+    if (!tries_.did_not_fit) return ok_status();
     return check_room(path_, uint64_t{packed.pages} * packed.page_bytes, directory_of(path_));
 }
 
@@ -466,7 +466,7 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     } else {
         filled = extract(pack, packed, {.path = path_, .marked = true});
     }
-    did_not_fit_ = !filled && filled.error().code == Errc::no_space;
+    tries_.did_not_fit = !filled && filled.error().code == Errc::no_space;
     TANIST_TRY(filled);
     return record_closed(packed);
 }
@@ -478,7 +478,7 @@ Status FileCopy::replace(Pack& pack, const PackedFile& packed, const std::string
         const Status filled = fill_from_pack(pack, packed, true, file);
         return filled ? set_aside(folder, true) : filled;
     });
-    did_not_fit_ = !written && written.error().code == Errc::no_space;
+    tries_.did_not_fit = !written && written.error().code == Errc::no_space;
     TANIST_TRY(written);
     known_ = {};
     return record_closed(packed);

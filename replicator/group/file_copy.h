@@ -13,6 +13,12 @@
 
 namespace tanist {
 
+// What failed updates have learned. Without it, each try would take more room.
+struct EarlierTries {
+    std::string saved_as;      // the last copy of the file
+    bool did_not_fit = false;  // the last new file has filled the disk
+};
+
 class FileCopy {
   public:
     // `layout` must outlive this object. `doubted`: the file may have commits that the pack never
@@ -35,6 +41,7 @@ class FileCopy {
     void recall(OldChanges changes) { known_.old_changes = std::move(changes); }
     // The tag that the running or last update() aims at. Any thread may call.
     int64_t target() const { return target_.load(); }
+    EarlierTries& tries() { return tries_; }  // a new FileCopy of this file should get them
     const std::string& name() const { return name_; }
     const KnownFile& known() const { return known_; }
     // True: update() will likely read the whole file. An open file's stamp is not checked.
@@ -88,7 +95,7 @@ class FileCopy {
     KnownFile known_;
     std::atomic<int64_t> target_{0};
     bool doubted_;
-    bool did_not_fit_ = false;  // the last new file has filled the disk
+    EarlierTries tries_;
     bool avoids_connection_ = false;
     bool awaits_copy_ = true;
     const std::atomic<bool>* interrupted_ = nullptr;

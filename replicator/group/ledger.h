@@ -43,7 +43,6 @@ struct KnownFile {
     // writes nothing.
     bool has_other_writer = false;
     OldChanges old_changes{};
-    std::string saved_as{};  // the last copy of this file, until an update has succeeded
 };
 
 // Equals no tag of a pack, because those are odd.

@@ -132,3 +132,12 @@ def a_node_that_loses_its_log_twice_saves_its_diverged_databases_twice(lab):
         discard_commit(lab, value, 'x.db', old=old, new=new), shutil.rmtree('c/.group-tanist/log'), lab.start('c'), shows('c/x.db', 1)
         lab.start(old), lab.streams(new, 2)
     assert [values(path) for path in sorted(glob.glob('c/.group-tanist/diverged/files/*.db'))] == [[1, 2], [1, 3]]
+
+
+@case
+def a_new_primary_does_not_fill_its_disk_at_each_try_with_a_file_that_does_not_fit(lab):
+    os.mkdir('a/t'), os.mkdir('b', 0o700), lab.mount('b/t', '-t', 'tmpfs', '-o', 'size=4m,mode=700', 'tmpfs'), create('a/t/x.db', 1, megabytes=6)
+    lab.must('init', 'a', '--pattern', 't/*.db'), lab.start('b'), lab.add('a', 'b'), lab.start('a')
+    eventually(lambda: 'x.db needs' in str(lab.databases('b'))), lab.fail_over()
+    eventually(lambda: 'takes no writes yet' in (said := str(lab.databases('b'))) and 'x.db needs' in said)
+    subprocess.run(['mount', '-o', 'remount,size=16m', 'b/t'], check=True), insert(lab.connect('b/t/x.db'), 2)

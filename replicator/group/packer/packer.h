@@ -19,6 +19,7 @@
 #include <thread>
 
 #include "replicator/group/comparison/comparison_queue.h"
+#include "replicator/group/file_copy.h"
 #include "replicator/group/lookups.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/group/packer/step_window.h"
@@ -124,7 +125,7 @@ class Packer {
         int64_t saved_tag = 0;   // see save_lost()
         std::future<Result<int64_t>> saving;
         RoomRefusal refusal;
-        std::string saved_as;  // see KnownFile; the ledger has no entry for a file without a tag
+        EarlierTries tries;  // of a file that is behind
         Instant stepped_at;
         Instant committed_at;
         Instant waits_since;    // for a write-back, or for a thread to close the file
@@ -318,7 +319,8 @@ class Packer {
     struct {
         std::string name;
         int64_t tag = 0;  // of its packed state
-        KnownFile known;  // belongs to the thread of `outcome`
+        KnownFile known;  // these two belong to the thread of `outcome`
+        EarlierTries tries;
         std::future<Result<bool>> outcome;
     } long_catch_up_;
     struct {

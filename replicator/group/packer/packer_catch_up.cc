@@ -13,21 +13,23 @@ namespace {
 // A recovery may need two updates. If a checkpoint keeps failing, each one writes the file again.
 constexpr int kWritingUpdatesMax = 3;
 
-// Makes a file equal to the pack, and durable. Updates `known` after a failure, too.
+// Makes a file equal to the pack, and durable. Updates `known` and `tries` in any case.
 // False: the file was written, so call this again. The packer takes the events of those writes
 // meanwhile. If the gate were open then, a program's checkpoint would make them look like a copy.
 Result<bool> update_durably(const SqliteApi& api, const Layout& layout, Pack& pack,
-                            const std::string& name, KnownFile& known, bool doubted,
-                            const std::atomic<bool>& stopping) {
+                            const std::string& name, KnownFile& known, EarlierTries& tries,
+                            bool doubted, const std::atomic<bool>& stopping) {
     if (Status alone = refuse_readers_of_lost_wal(layout.path_of(name)); !alone)
         return std::move(alone).error().in(name + " takes no writes yet");
     const Result<FileStamp> before = stamp_of(layout.path_of(name));
     FileCopy copy(api, layout, name, known, doubted);
+    copy.tries() = tries;
     copy.await_no_copy();
     copy.interrupt_at(stopping);
     Result<bool> updated = copy.update(pack, UINT64_MAX);
     copy.close();
     known = copy.known();
+    tries = copy.tries();
     if (!updated)
         return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
     Status synced = sync_database(layout.path_of(name));
@@ -70,7 +72,7 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     if (job.outcome.valid() && job.name == name) {
         if (is_running(job.outcome)) return false;
         ledger_.set(name, job.known);
-        work_.at(name).saved_as = job.known.saved_as;
+        work_.at(name).tries = job.tries;
         return has_settled(name, TANIST_TRY(job.outcome.get()));
     }
     if (!TANIST_TRY(check_readers(name))) return false;
@@ -86,7 +88,7 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     job.name = name;
     job.tag = packed.tag;
     job.known = ledger_.get(name);
-    job.known.saved_as = work_.at(name).saved_as;
+    job.tries = work_.at(name).tries;
     ledger_.distrust(name);  // a stop or a rename may miss a failed sync
     job.outcome = run_in_background([this, &job, doubted]() -> Result<bool> {
         const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
@@ -95,8 +97,8 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
         if (TANIST_TRY(pack->find(job.name)).value_or(PackedFile{}).tag != job.tag)
             return Error{Errc::busy, job.name + " is being renamed, and takes no writes yet"};
         pack->keep_file(job.name);
-        const Result<bool> done =
-            update_durably(api_, layout_, *pack, job.name, job.known, doubted, stopping_);
+        const Result<bool> done = update_durably(api_, layout_, *pack, job.name, job.known,
+                                                 job.tries, doubted, stopping_);
         if (done || !pack->failed()) return done;
         return Error{Errc::io, done.error().message + "; if that lasts, run tanist switchover"};
     });
@@ -111,11 +113,9 @@ Result<bool> Packer::catch_up(const std::string& name) {
     if (!TANIST_TRY(prepare_catch_up(name, is_doubted))) return false;
     Work& work = work_.at(name);
     KnownFile known = ledger_.get(name);
-    known.saved_as = work.saved_as;
     const Result<bool> is_unwritten =
-        update_durably(api_, layout_, *pack_, name, known, is_doubted, stopping_);
+        update_durably(api_, layout_, *pack_, name, known, work.tries, is_doubted, stopping_);
     ledger_.set(name, known);
-    work.saved_as = known.saved_as;
     if (!has_settled(name, TANIST_TRY(is_unwritten))) return false;
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     if (is_doubted) TANIST_TRY(write_names(layout_.doubted(), doubted));
