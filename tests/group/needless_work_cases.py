@@ -141,3 +141,11 @@ def a_new_primary_does_not_fill_its_disk_at_each_try_with_a_file_that_does_not_f
     eventually(lambda: 'x.db needs' in str(lab.databases('b'))), lab.fail_over()
     eventually(lambda: 'takes no writes yet' in (said := str(lab.databases('b'))) and 'x.db needs' in said)
     subprocess.run(['mount', '-o', 'remount,size=16m', 'b/t'], check=True), insert(lab.connect('b/t/x.db'), 2)
+
+
+@case
+def a_directory_that_comes_later_holds_up_no_fence_and_gets_its_marks(lab):
+    create('a/x.db', 1), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'later/*.db'), lab.start('b'), lab.add('a', 'b'), lab.start('a')
+    shows('b/x.db', 1), lab.must('fence', 'a')
+    assert is_read_only('a/x.db') and 'may still write' not in lab.problems('a')
+    os.mkdir('a/later', 0o700), create('new'), os.rename('new', 'a/later/y.db'), eventually(lambda: is_read_only('a/later/y.db'))

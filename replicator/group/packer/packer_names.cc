@@ -512,7 +512,10 @@ Status Packer::mark_all() {
     Status outcome = ok_status();
     std::vector<std::string> names;
     for (const std::string& directory : watch_.patterns().directories()) {
-        if (const Status listed = watch_.list(directory, "", names); !listed) outcome = listed;
+        const Status listed = watch_.list(directory, "", names);
+        // If an absent directory comes later, a routine round marks its files.
+        const Result<bool> may_hide_files = listed ? false : is_there(layout_.path_of(directory));
+        if (!may_hide_files || *may_hide_files) outcome = listed;
     }
     if (gate_ != Gate::closed) ledger_.set_problem(".wals", ok_status());
     if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
