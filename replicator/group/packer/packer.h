@@ -232,6 +232,8 @@ class Packer {
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);
     Status finish_job(const std::string& name, Work& work);
+    void report_job(const std::string& name, const PackJob& job, const FileView& view,
+                    Instant seen);
     bool should_give_way(const std::string& name, const Work& work, const PackJob& job) const;
     void record_for_pacing(const PackJob& job, const Work& work);
     void drop_job(Work& work);

@@ -388,20 +388,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     // tidy() may have passed the file over during a job of several steps.
     if (job.file().merging || job.steps() > 1) untidy_.insert(job.file().id);
     if (job.replaced() != 0) untidy_.insert(job.replaced());
-    if (job.is_new() && job.replaced() == 0) {
-        control_->group.found.fetch_add(1);
-        note(NoteLevel::info, "database found", {{"name", name}});
-    } else if (job.has_changed() && (job.is_new() || job.is_other())) {
-        note(NoteLevel::warning,
-             "database replaced; the replicas keep the former one for keep_removed",
-             {{"name", name}});
-    } else if (job.has_changed_data() && !job.is_repeated() && before.place.seen >= started_ &&
-               !view.is_written()) {
-        // The control block may lack writes from before this packer. A running write proves nothing
-        // either, because files share their entries. A repeated job finds changes from before
-        // `seen`.
-        check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
-    }
+    report_job(name, job, view, before.place.seen);
     record_for_pacing(job, work);
     work.has_given_way = work.has_left = false;
     view.unpin();
@@ -443,6 +430,25 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         erase_work(name);
     }
     return ok_status();
+}
+
+// `seen`: the look before this job.
+void Packer::report_job(const std::string& name, const PackJob& job, const FileView& view,
+                        Instant seen) {
+    if (job.is_new() && job.replaced() == 0) {
+        control_->group.found.fetch_add(1);
+        note(NoteLevel::info, "database found", {{"name", name}});
+    } else if (job.has_changed() && (job.is_new() || job.is_other())) {
+        note(NoteLevel::warning,
+             "database replaced; the replicas keep the former one for keep_removed",
+             {{"name", name}});
+    } else if (job.has_changed_data() && !job.is_repeated() && seen >= started_ &&
+               !view.is_written()) {
+        // The control block may lack writes from before this packer. A running write proves nothing
+        // either, because files share their entries. A repeated job finds changes from before
+        // `seen`.
+        check_for_bypass(control_, view.place().stamp.inode, seen, name);
+    }
 }
 
 // A file that was just recovered has left Queue::costly, so it fills no batch.
