@@ -13,7 +13,7 @@
 
 namespace tanist {
 
-// What failed updates have learned. Without it, each try would take more room.
+// The results of a file's failed updates. Without them, each try would take more room.
 struct EarlierTries {
     std::string saved_as;      // the last copy of the file
     bool did_not_fit = false;  // the last new file has filled the disk

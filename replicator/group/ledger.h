@@ -20,7 +20,7 @@
 namespace tanist {
 
 // The pack's states `from` and `to` of one file differ in these pages at most. The pack forgets its
-// oldest changes, and this outlasts them.
+// oldest changes, so this list keeps their pages.
 struct OldChanges {
     int64_t from = 0;
     int64_t to = 0;  // 0: nothing is known

@@ -23,7 +23,7 @@ constexpr Nanos kPollEvery = 1s;
 constexpr Nanos kDiskBusyFor = 150ms;       // after a slow sync of the log
 constexpr Nanos kMaintainWithin = 3s;       // Linux writes thousands of files back within this time
 constexpr Nanos kTimeIsDurableAfter = 60s;  // Linux writes an inode back within 35 s
-// Long work on a file renews its transaction every few milliseconds, and all other files wait.
+// All files wait this long at most. A long update renews its transaction much sooner.
 constexpr Nanos kReadersOfPackLongest = 50ms;
 // If records keep coming quickly, all that arrive within a pause form one local commit.
 // In a group a turn costs more, because it also writes the files.

@@ -96,9 +96,9 @@ class Pack {
     void write_back_when_due(const Control& control);
     // While `flag` is set, read() fails with busy. The flag must outlive this object.
     void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
-    // For long work on one file. From now on, every read() must pass the same PackedFile. It gets
-    // that state's pages, although the transaction moves on. Other functions may see later commits.
-    // Requires: a transaction that only reads.
+    // For long work on one file. From now on, every read() must pass the same PackedFile. The
+    // pages keep that state, although the transaction moves on. Other functions may see later
+    // commits. Requires: a transaction that only reads.
     void keep_file(std::string name);
     // Moves that transaction on, as each read() does. Call it often during work without reads.
     Status renew_when_due(const PackedFile& file);

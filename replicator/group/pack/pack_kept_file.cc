@@ -1,4 +1,4 @@
-// How long work reads one state of a file without one long transaction.
+// A long update reads one state of its file through many short transactions.
 //
 // No checkpoint passes an open transaction. So the pack's WAL would grow as long as the work lasts,
 // and all databases would then wait for its write-back. Instead, two connections take turns. Before

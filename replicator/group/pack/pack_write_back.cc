@@ -52,8 +52,7 @@ void Pack::write_back_when_due(const Control& control) {
     const Result<WalCheckpointInfo> info = handle_->checkpoint_info();
     if (!header || !*header || !info) return;
     const uint32_t frames = (*header)->max_frame;
-    // After a long reader, as for a backup, a commit would write back all that this reader has
-    // kept.
+    // A backup keeps many frames in the WAL. The next commit must not write them all back.
     const bool is_long = frames >= uint64_t{info->backfilled} + kCheckpointFrames;
     if (is_long != has_long_backlog_ && checkpoint_in_commits(!is_long))
         has_long_backlog_ = is_long;

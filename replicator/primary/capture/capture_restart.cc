@@ -34,7 +34,7 @@ constexpr uint32_t kLongFrames = 4000;
 constexpr uint32_t kFewFrames = 256;
 // If a pack's write-back leaves more frames, the disk is slow. A restart would stall the packer.
 constexpr uint32_t kFewFramesOfPack = 64;
-// The packer gives so long a backlog to a thread within a second (group/pack/pack_write_back.cc).
+// The packer gives a backlog of this length to a thread (group/pack/pack_write_back.cc).
 constexpr uint32_t kBacklogFramesOfPack = 12000;
 constexpr Nanos kLeaveToPackerFor = 3s;
 constexpr int kPassesMax = 3;
