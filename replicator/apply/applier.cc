@@ -215,10 +215,16 @@ Status Applier::write(PageSource& pages, Synchronous sync, const std::function<S
 
 // A checkpoint changes the file's time, which hides a restore. It also writes over some of the
 // restored pages. The comparison must come before the WAL restarts, which tells what these were.
-Status Applier::checkpoint_if_longer_than(uint32_t frames) {
+Status Applier::checkpoint_if_longer_than(uint32_t frames, uint64_t step_bytes) {
+    is_writing_back_ = false;
     if (intent_.fsync_failed()) return ok_status();  // a checkpoint might copy a lost frame
     const uint32_t before = TANIST_TRY(handle_->checkpoint_info()).backfilled;
-    TANIST_TRY(check_sync(*checkpoints_, writer_.checkpoint_if_longer_than(frames)));
+    const auto write_back = [&]() -> Status {
+        is_writing_back_ =
+            step_bytes != 0 && TANIST_TRY(write_back_step(*checkpoints_, step_bytes));
+        return is_writing_back_ ? ok_status() : writer_.checkpoint_if_longer_than(frames);
+    };
+    TANIST_TRY(check_sync(*checkpoints_, write_back()));
     if (TANIST_TRY(handle_->checkpoint_info()).backfilled == before) return ok_status();
     const RecentPages::Verdict pages =
         TANIST_TRY(recent_.compare(*handle_, page_bytes_, RecentPages::Extent::sample));
@@ -260,8 +266,10 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
         if (batch.end == applied_ || batch.end.position.lsn < cover_) break;
         TANIST_TRY(commit(batch));
         if (applied_.position.lsn < up_to && goes_on && !goes_on()) break;
+        // A step must write back more than this commit has added, or the WAL could grow for ever.
+        const uint64_t added = uint64_t{batch.pages.page_count()} * page_bytes_;
         // maintain() tries again and reports the error.
-        if (!checkpoint_if_longer_than(kCheckpointFramesBusy).ok()) break;
+        if (!checkpoint_if_longer_than(kCheckpointFramesBusy, kWriteBackStepBytes + added)) break;
     }
     outcome.applied = applied_;
     return outcome;
@@ -349,21 +357,22 @@ Status Applier::maintain(bool briefly) {
     return checkpoint_if_longer_than(kCheckpointFrames / (briefly ? 5 : 1));
 }
 
+// The steps of a write-back would pass for readers that move on.
 bool Applier::waits_for_readers(Nanos longest) {
-    return !intent_.fsync_failed() && writer_.waits_for_readers(restart_wait_, longest, [&] {
-        return checkpoint_if_longer_than(1).ok();
-    });
+    if (intent_.fsync_failed() || is_writing_back_) return false;
+    return writer_.waits_for_readers(restart_wait_, longest,
+                                     [&] { return checkpoint_if_longer_than(1).ok(); });
 }
 
 // Syncs before the WAL is emptied: after a power failure the database must have what the intent
 // says. While a replay waits, the database may be beyond `applied_`, so the old intent must stay.
-Status Applier::settle() {
+Status Applier::settle(bool may_step) {
     if (syncing_ || waits_for_ || settled_ == applied_) return make_durable();
     if (intent_.fsync_failed()) TANIST_TRY(make_durable());
-    const Status written_back = checkpoint_if_longer_than(1);
+    const Status written_back = checkpoint_if_longer_than(1, may_step ? kWriteBackStepBytes : 0);
     // What is durable in the WAL may leave the log, and that makes room for the checkpoint.
     if (written_back || written_back.error().code == Errc::no_space) TANIST_TRY(make_durable());
-    TANIST_TRY(written_back);
+    if (!written_back || is_writing_back_) return written_back;
     const Status emptied = writer_.empty_wal(Nanos(0));
     if (!emptied && emptied.error().code != Errc::busy) return emptied;
     settled_ = applied_;

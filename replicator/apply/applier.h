@@ -16,6 +16,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/apply/recent_pages.h"
 #include "replicator/apply/wal_writer.h"
+#include "replicator/apply/write_back_step.h"
 #include "replicator/log/log.h"
 
 namespace tanist {
@@ -74,11 +75,14 @@ class Applier {
     // Runs passive checkpoints, syncs the database and advances durable(). Call it after applying.
     // `briefly`: more and shorter checkpoints, for a database whose writes are scattered.
     Status maintain(bool briefly = false);
+    // True: the last checkpoint was one step of a long one (write_back_step.h). Call maintain()
+    // soon.
+    bool is_writing_back() const { return is_writing_back_; }
     // True: apply() should wait, so that the WAL can restart (restart_wait.h). Ask again soon.
     bool waits_for_readers(Nanos longest);
     // For an idle replica and for an orderly stop. Moves everything into the database file, unless
-    // a reader uses the WAL, and makes it durable.
-    Status settle();
+    // a reader uses the WAL, and makes it durable. `may_step`: a long checkpoint takes one step.
+    Status settle(bool may_step = false);
     // Syncs what is applied, and leaves the WAL as it is. After Intent::fsync_failed, this function
     // first writes the WAL again, and clears the flag at the end. maintain() and settle() then call
     // it first. corrupt: the kernel has dropped a frame, so only a sync can continue.
@@ -100,7 +104,8 @@ class Applier {
     Status commit(Batch& batch);
     Status write(PageSource& pages, Synchronous sync, const std::function<Status()>& prepare = {});
     void count_commits();
-    Status checkpoint_if_longer_than(uint32_t frames);
+    // `step_bytes`: see write_back_step(); 0: SQLite does the whole checkpoint.
+    Status checkpoint_if_longer_than(uint32_t frames, uint64_t step_bytes = kWriteBackStepBytes);
     Status take_install_back();
     Status check_sync(SqliteHandle& database, Status outcome);
 
@@ -111,6 +116,7 @@ class Applier {
     RestartWait restart_wait_;
     RecentPages recent_;
     bool file_differs_ = false;
+    bool is_writing_back_ = false;
     std::optional<uint32_t> change_;  // iChange of the wal-index, unless another program commits
     Bytes kept_;                      // images of the batch
     uint32_t page_bytes_ = 0;

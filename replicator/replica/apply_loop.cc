@@ -378,6 +378,7 @@ void ApplyLoop::run() {
     for (int quick_turns = 0;;) {
         Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
         if (std::exchange(polls_readers_, false)) for_files = RestartWait::kPollEvery;
+        if (applier_ && !syncing_ && applier_->is_writing_back()) for_files = Nanos(0);
         const Nanos next =
             std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
         const uint64_t published = publications_;
@@ -448,7 +449,7 @@ void ApplyLoop::maintain(bool idle) {
     const bool settles =
         idle || rereads || (owes_settle_ && !maintain_failed_ && repairs_.allows(now));
     Status maintained = maintain_pause_.run([&] {
-        return settles ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
+        return settles ? applier_->settle(true) : applier_->maintain(shared_.layout.is_group());
     });
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
     if (!maintained) {

@@ -343,8 +343,8 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     if (!happened->empty()) return give_up_database(*happened);
     for (const Topic topic : {Topic::sync, Topic::database, Topic::apply, Topic::checkpoint})
         shared_.control.set_problem(topic, "");
-    // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
-    // Long work keeps the WAL from being emptied, and has_rested() waits for its end.
+    // Begin the checkpoint now. After a kill a reader would do it, which the next start takes for a
+    // restore. Long work keeps the WAL from being emptied, and has_rested() waits for its end.
     maintain(!unpacker_ || !unpacker_->has_long_work());
     applied_to(at);
     if (unpacker_) publish_applied();  // its first round must precede the next record

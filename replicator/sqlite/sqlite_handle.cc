@@ -274,13 +274,13 @@ void SqliteHandle::intercept_writes() {
     db_methods_.real_write = db_methods_.xWrite;
     db_methods_.xWrite = [](sqlite3_file* file, const void* data, int bytes, sqlite3_int64 at) {
         return static_cast<const DatabaseMethods*>(file->pMethods)
-            ->owner->write_db(data, bytes, at);
+            ->owner->intercept_write(data, bytes, at);
     };
     db_file_->pMethods = &db_methods_;
 }
 
 // Only a checkpoint writes the database.
-int SqliteHandle::write_db(const void* data, int bytes, sqlite3_int64 at) {
+int SqliteHandle::intercept_write(const void* data, int bytes, sqlite3_int64 at) {
     if (interrupted_ != nullptr && interrupted_->load()) return SQLITE_INTERRUPT;
     if (skips_syncs_ && ends_write_back_step(checkpointed_bytes_, bytes))
         begin_write_back(own_descriptor_, path_);
@@ -460,6 +460,12 @@ Result<uint64_t> SqliteHandle::file_bytes(sqlite3_file* file) {
 
 Result<size_t> SqliteHandle::read_db(uint64_t offset, MutableBytes out) {
     return read(db_file_, offset, out);
+}
+
+Status SqliteHandle::write_db(uint64_t offset, ByteView page) {
+    const int rc = db_file_->pMethods->xWrite(db_file_, page.data(), static_cast<int>(page.size()),
+                                              static_cast<sqlite3_int64>(offset));
+    return rc == SQLITE_OK ? ok_status() : error_of(rc, path_ + ": checkpoint");
 }
 
 Result<uint64_t> SqliteHandle::db_bytes() { return file_bytes(db_file_); }

@@ -111,6 +111,7 @@ class SqliteHandle {
 
     // The database file. A short read is filled with zeros, as SQLite does; returns the bytes read.
     Result<size_t> read_db(uint64_t offset, MutableBytes out);
+    Status write_db(uint64_t offset, ByteView page);  // requires: CHECKPOINT and READ0
     Result<uint64_t> db_bytes();
     // The WAL file.
     Result<size_t> read_wal(uint64_t offset, MutableBytes out);
@@ -130,7 +131,7 @@ class SqliteHandle {
     Status configure();
     Status find_files();
     void intercept_writes();
-    int write_db(const void* data, int bytes, sqlite3_int64 at);
+    int intercept_write(const void* data, int bytes, sqlite3_int64 at);
     Result<size_t> read(sqlite3_file* file, uint64_t offset, MutableBytes out);
     Result<uint64_t> file_bytes(sqlite3_file* file);
     const SqliteApi* api_ = nullptr;

@@ -196,8 +196,8 @@ bool append_frame_page(volatile void* region, uint32_t frame, Pgno pgno) {
     return true;
 }
 
-void clear_backfill_attempted(volatile void* region0) {
-    store_word(region0, kBackfillAttemptedAt, 0);
+void store_backfill_attempted(volatile void* region0, uint32_t frames) {
+    store_word(region0, kBackfillAttemptedAt, frames);
 }
 
 // A group's other databases wait for this call, and one commit may have millions of frames. A radix

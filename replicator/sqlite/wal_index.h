@@ -67,8 +67,8 @@ struct WalCheckpointInfo {
     uint32_t read_mark[kReadMarks] = {};
 };
 WalCheckpointInfo read_checkpoint_info(const volatile void* region0);
-// Requires: the CHECKPOINT lock, and that no frame of this WAL was ever written back.
-void clear_backfill_attempted(volatile void* region0);
+// Requires: the CHECKPOINT lock, and that no later frame of this WAL was ever written back.
+void store_backfill_attempted(volatile void* region0, uint32_t frames);
 void store_backfilled(volatile void* region0, uint32_t frames);
 void store_read_mark(volatile void* region0, int mark, uint32_t value);
 // Returns the salts of the WAL after a restart.

@@ -150,3 +150,39 @@ def commits_do_not_wait_for_the_write_back_of_what_a_long_reader_has_kept_in_the
         lab.waiting('a/y.db').execute('INSERT INTO ballast VALUES(zeroblob(80000000))'), os.symlink('a/.group', 'hangs')
     insert(db := lab.waiting('a/x.db'), 1), eventually(lambda: os.path.exists('hangs.seen')), insert(db, 2), os.remove('hangs')
     eventually(lambda: os.path.getsize('a/.group-wal') < 70e6)
+
+
+def read_pack_beside_a_huge_commit(lab, megabytes):
+    """The replica's pack keeps that commit in its WAL. Afterwards each sync of that file takes 300 ms."""
+    create('a/x.db'), create('a/y.db', 1)
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow', SYNCS_FAIL='fails'):
+        lab.cluster()
+    with stock('b/.group') as backup:
+        backup.execute('BEGIN').execute('SELECT * FROM files').fetchall()
+        lab.waiting('a/y.db', 'applied:1').execute(f'INSERT INTO ballast VALUES(zeroblob({megabytes}000000))')
+        kept = frames_to_write_back('b/.group')
+        os.symlink('b/.group', 'slow')
+    insert(lab.waiting('a/x.db'), 1), eventually(lambda: frames_to_write_back('b/.group') < kept)
+
+
+@case
+def a_replica_applies_commits_while_it_writes_back_what_a_long_reader_has_kept_in_the_pack(lab):
+    read_pack_beside_a_huge_commit(lab, 200), insert(lab.waiting('a/x.db', 'applied:1'), 2)
+    assert frames_to_write_back('b/.group') > 8000
+    os.remove('slow'), eventually(lambda: os.path.getsize('b/.group-wal') == 0), lab.must('verify', 'a')
+
+
+for name, interrupt in {
+    'a_kill': lambda lab: (lab.kill('b'), lab.start('b')),
+    'a_stop': lambda lab: (lab.stop('b'), lab.start('b')),
+    'a_failed_sync': lambda lab: (os.symlink('b/.group', 'fails'), eventually(lambda: os.path.exists('fails.seen')), os.remove('fails')),
+    'a_promotion': lambda lab: (lab.fail_over(), lab.start('a')),
+}.items():
+    def test(lab, interrupt=interrupt):
+        read_pack_beside_a_huge_commit(lab, 100), interrupt(lab), os.remove('slow')
+        primary = 'a' if lab.must('status', 'b')['role'] == 'replica' else 'b'
+        lab.streams(primary), insert(lab.waiting(primary + '/x.db', 'applied:1'), 2)
+        become_equal('a', 'b'), lab.must('verify', primary)
+        assert values('b/x.db') == [1, 2] and lab.saved('a') == []
+    test.__name__ = f'the_pack_stays_whole_if_{name}_interrupts_the_steps_of_its_write_back'
+    case(test)

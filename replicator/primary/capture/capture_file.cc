@@ -49,7 +49,7 @@ void Capturer::State::rule_out_checkpoint(const CleanStop& stop) {
     SlotLock checkpoint(handle);
     const Result<bool> locked = checkpoint.take(kLockCheckpoint, 1);
     const Result<CleanStop> present = describe_stop(stop.wal);
-    if (locked && *locked && present && *present == stop) clear_backfill_attempted(index);
+    if (locked && *locked && present && *present == stop) store_backfill_attempted(index, 0);
 }
 
 // An older backup lacks the last commits, also those that an earlier engine has captured. A record

@@ -74,6 +74,13 @@ struct Replica {
         primary.commit("INSERT INTO t VALUES(" + std::to_string(id) + ", zeroblob(" +
                        std::to_string(bytes) + "))");
     }
+    // A reader stops all checkpoints while these commits are applied.
+    void keep_in_wal(int commits, const std::string& sql) {
+        StockSqlite report(path);
+        report.must("BEGIN; SELECT count(*) FROM t");
+        for (int i = 0; i < commits; ++i) primary.commit(sql), apply();
+    }
+    uint32_t frames_to_write_back() { return applier->handle().frames_to_write_back().value(); }
 };
 
 }  // namespace
@@ -111,6 +118,47 @@ TEST_CASE("applier: a record larger than any batch is one commit") {
     CHECK(replica.image() == replica.primary.image());
     REQUIRE(replica.applier->maintain().ok());
     CHECK(replica.applier->handle().checkpoint_info()->backfilled > 0);
+}
+
+TEST_CASE("applier: what a reader has kept in the WAL is written back in steps, between commits") {
+    Replica replica;
+    replica.keep_in_wal(64, "INSERT INTO t VALUES(NULL, randomblob(1 << 20))");
+    replica.insert(100);
+    replica.apply();
+    CHECK(replica.applier->is_writing_back());
+    CHECK_FALSE(replica.applier->waits_for_readers(RestartWait::kLongest));
+    CHECK(replica.frames_to_write_back() * replica.primary.page_bytes() > 48u << 20);
+    CHECK(replica.image() == replica.primary.image());
+    while (replica.applier->is_writing_back()) REQUIRE(replica.applier->settle(true).ok());
+    CHECK(std::filesystem::file_size(replica.path + "-wal") == 0);
+    CHECK(replica.image() == replica.primary.image());
+}
+
+TEST_CASE("applier: no step of a write-back passes a reader, or changes what it sees") {
+    Replica replica;
+    replica.keep_in_wal(100, "INSERT INTO t VALUES(NULL, zeroblob(1 << 20))");
+    StockSqlite reader(replica.path);
+    reader.must("BEGIN; SELECT count(*) FROM t");
+    replica.primary.commit("UPDATE t SET x = randomblob(1 << 20) WHERE id % 10 = 1");
+    replica.apply();
+    REQUIRE(replica.applier->is_writing_back());
+    while (replica.applier->is_writing_back()) REQUIRE(replica.applier->maintain().ok());
+    CHECK(reader.ask("SELECT sum(x = zeroblob(1 << 20)) FROM t") == "100");
+    CHECK(replica.image() == replica.primary.image());
+}
+
+TEST_CASE("applier: a long WAL of few pages needs no steps") {
+    Replica replica;
+    replica.keep_in_wal(64, "REPLACE INTO t VALUES(1, randomblob(1 << 20))");
+    REQUIRE(replica.applier->maintain().ok());
+    CHECK(replica.frames_to_write_back() == 0);
+}
+
+TEST_CASE("applier: a stop writes a long WAL back at once") {
+    Replica replica;
+    replica.keep_in_wal(64, "INSERT INTO t VALUES(NULL, zeroblob(1 << 20))");
+    REQUIRE(replica.applier->settle().ok());
+    CHECK(std::filesystem::file_size(replica.path + "-wal") == 0);
 }
 
 TEST_CASE("applier: while it catches up, its caller hears of each local commit and may stop it") {
