@@ -72,9 +72,11 @@ std::optional<Lsn> PackQuestion::answer(const Control& control) {
     const uint32_t ticket = request_.ticket;
     const uint64_t entry = entry_of(control, ticket).load();
     const uint64_t lsn = entry ^ answer_prefix(ticket);
-    if (lsn != 0 && lsn >> kAnswerLsnBits == 0) return Lsn(lsn);
-    // The answer to another ticket may have overwritten this one.
-    if (entry != earlier_answer_) {
+    const bool fits = lsn != 0 && lsn >> kAnswerLsnBits == 0;
+    const bool is_new = entry != earlier_answer_;  // a prefix repeats after 2^24 tickets
+    if (fits && is_new) return Lsn(lsn);
+    // The answer to another ticket may have overwritten this one, or an earlier one may equal it.
+    if (fits || is_new) {
         if (const std::optional<Lsn> kept = control.kept_answer(ticket, asked_)) return kept;
     }
     if (boot_now() >= repeat_at_) send(control);

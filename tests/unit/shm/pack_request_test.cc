@@ -58,6 +58,14 @@ TEST_CASE_FIXTURE(AskedGroup, "pack_request: an answer from before the question 
     CHECK_FALSE(question.answer(control));
 }
 
+TEST_CASE_FIXTURE(AskedGroup, "pack_request: an old entry with the same prefix does not count") {
+    answer_requests(control, {7}, Lsn(5));
+    PackQuestion question = ask(7 + (1 << 24));
+    CHECK_FALSE(question.answer(control));
+    answer_requests(control, {7 + (1 << 24)}, Lsn(5));
+    CHECK(question.answer(control) == Lsn(5));
+}
+
 TEST_CASE_FIXTURE(AskedGroup, "pack_request: an answer of another boot does not count") {
     PackQuestion question = ask(7);
     answer_and_overwrite(7);
