@@ -242,7 +242,8 @@ void CommitWait::end_commit(DatabaseFile& file) {
 
 // A COMMIT that changes no page looks like a ROLLBACK here. Only the first leads to confirm().
 void CommitWait::end_without_commit(DatabaseFile& file) {
-    is_empty_ = !ended_ && waits_while_visible() && file.gate.region() != nullptr;
+    const bool has_commits = file.gate.region() != nullptr || file.counter_of_creator;
+    is_empty_ = !ended_ && waits_while_visible() && has_commits;
     if (!is_empty_ || degraded_ || confirmed_ == Confirmed{file.gate.moment(), policy_.rule})
         return;
     synced_ = false;  // other connections have written the WAL since

@@ -175,3 +175,26 @@ def an_empty_file_beside_the_wal_of_a_dropped_database_is_no_damage(lab):
         lab.processes[-1].kill(), lab.processes[-1].wait(), os.remove(A), pathlib.Path(A).touch()
     eventually(lambda: 'is empty' in str(lab.databases('a'))), create(A, 2), shows('b/x.db', 2)
     assert 'may be damaged' not in lab.must('status', 'a')['notice']
+
+
+@case
+def an_empty_commit_waits_for_the_earlier_ones_of_a_new_database_without_a_wal(lab):
+    create('a/x.db', 1, 2, 3), lab.cluster(), (db := lab.waiting('a/new.db', 'async')).execute("ATTACH 'a/x.db' AS old")
+    cursor = db.execute('SELECT v FROM old.t')  # it keeps the new database from turning to WAL mode
+    db.execute('CREATE TABLE main.t AS SELECT 1 AS v'), db.execute("PRAGMA tanist_ack='applied:1'"), db.execute('DELETE FROM main.t WHERE 0')
+    assert values('b/new.db') == [1]
+    lab.kill('b'), db.execute("PRAGMA tanist_ack='async'"), insert(db, 2)
+    db.execute("PRAGMA tanist_ack='durable:1'"), db.execute("PRAGMA tanist_ack_timeout='100ms'")
+    assert failure(db, 'DELETE FROM main.t WHERE 0') == UNCONFIRMED
+
+
+@case
+def a_switchover_confirms_a_first_commit_that_is_under_way(lab):
+    create('a/y.db'), lab.cluster(ack='durable:1'), os.symlink('new.db', 'hang')
+    with lab.failing_disk(SYNCS_HANG='hang'):
+        program = lab.spawn(['sqlite3', '-cmd', f'.load {lab.build}/tanist.so', '-cmd', '.open a/new.db', ':memory:', 'CREATE TABLE t(v)'], 'program.log')
+    eventually(lambda: os.path.exists('hang.seen')), (other := lab.connect('a/y.db')).execute('PRAGMA busy_timeout=0')
+    switchover = beside(lab.must, 'switchover', 'a', '--to', 'b')
+    eventually(lambda: failure(other, 'BEGIN IMMEDIATE') or other.execute('ROLLBACK') and None), os.remove('hang')
+    assert program.wait() == 0, open('program.log').read()
+    switchover.result(), shows('b/new.db')
