@@ -144,6 +144,7 @@ class FileView {
     // Stops writers until release() or close(), and looks. If no connection uses a WAL, this stops
     // readers, too.
     Status hold();
+    bool is_held() const { return held_ != Held::nothing; }
     void release();
     // Includes hold() and release(). `known` still describes the same pages afterwards, if it did
     // before.

@@ -252,6 +252,7 @@ class Packer {
     void wait_for_disk(const std::string& name, Work& work, Instant since);
     Status check_reads(Nanos longest) const;
     // packer_gate.cc
+    static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);
     Status set_mark(const std::string& name, FileView& view, bool marked);

@@ -228,11 +228,7 @@ Status Packer::refresh(const std::string& name, Work& work) {
         work.began_write_back = true;
     }
     work.is_written_back = work.began_write_back && !view.writes_back();
-    if (draining_) {
-        const Status held = view.hold();
-        return !held && held.error().code == Errc::io ? view.refresh()
-                                                      : held;  // nobody may write it
-    }
+    if (draining_) return look_for_drain(work);
     if (busy_for >= kConnectAfter && work.broken_reads >= kBrokenReadsMax) TANIST_TRY(view.keep());
     if (!starves) {
         const Status viewed = view.refresh();
@@ -407,6 +403,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
                                     : !view.place().stamp_counts &&
                                           (view.place().wal.max_frame == 0 || view.is_closing());
     if (!work.releases || draining_) {
+        work.changed |= draining_ && !view.is_held() && !work.covered.empty();  // look_for_drain()
         for (const auto& [ticket, inode] : std::exchange(work.covered, {})) {
             if (inode == view.place().stamp.inode) tickets_.push_back(ticket);
         }

@@ -117,6 +117,14 @@ Status Packer::drain(Nanos patience) {
     }
 }
 
+// A program may keep its lock until it has an answer. So that answer comes first, and the next look
+// tries the lock again. After an error `io`, nobody may write the file.
+Status Packer::look_for_drain(Work& work) {
+    const Status held = work.view.hold();
+    if (held || (held.error().code != Errc::io && !work.is_awaited())) return held;
+    return work.view.refresh();
+}
+
 void Packer::resume() {
     const auto lock = enter();
     draining_ = false;
