@@ -537,3 +537,12 @@ def a_move_is_no_commit_without_the_extension(lab):
 def a_backup_names_a_database_that_a_move_has_emptied(lab):
     two_groups(lab), lab.must('move', 'a/x.db', '--to', 'c')
     assert 'empty after a move: x.db' in lab.must('backup', 'a', 'copy')['warning']
+
+
+@case
+def a_move_waits_for_as_many_replicas_as_voters_without_an_ack_need(lab):
+    create('a/x.db', 1), lab.cluster('cd'), lab.cluster('abeuv', *AUTOMATIC), takes_writes(lab, 'a')
+    lab.kill('a', 'b', 'e'), [lab.set(node, ack='durable:1') for node in 'abe'], lab.start('a'), lab.start('b')
+    takes_writes(lab, old := lab.leader()), lab.streams(old)
+    assert 'too few replicas' in str(lab.tanist('move', old + '/x.db', '--to', 'c'))  # e, u and v could elect e
+    lab.start('e'), lab.streams(old, 2), lab.must('move', old + '/x.db', '--to', 'c')

@@ -5,6 +5,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/shm/pack_request.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -53,9 +54,15 @@ void MoveSide::follow_rule() {
     if (waited || rule.waits() || replicas > 0) make_durable();
 }
 
+// Elections follow the voters' rule, which may differ from this node's.
 void MoveSide::make_durable() {
-    if (!rule.waits()) rule.replicas = static_cast<uint16_t>(replicas_for_async(control));
+    const bool voters_assume_async = control->founded_confirmations.load() == 1;
+    if (!rule.waits() || voters_assume_async) {
+        const size_t own = rule.waits() ? replicas_needed(rule, replicas) : 0;
+        rule = {.replicas = static_cast<uint16_t>(std::max(own, replicas_for_async(control)))};
+    }
     rule.level = AckLevel::durable;
+    rule = raised_for_voters(control, rule);
 }
 
 Status MoveSide::check_file() const {
