@@ -546,3 +546,17 @@ def a_move_waits_for_as_many_replicas_as_voters_without_an_ack_need(lab):
     takes_writes(lab, old := lab.leader()), lab.streams(old)
     assert 'too few replicas' in str(lab.tanist('move', old + '/x.db', '--to', 'c'))  # e, u and v could elect e
     lab.start('e'), lab.streams(old, 2), lab.must('move', old + '/x.db', '--to', 'c')
+
+
+@case
+def a_large_commit_just_before_the_pause_of_a_move_is_copied_outside_it(lab):
+    two_groups(lab)
+    with stock('a/x.db') as db:
+        db.executescript('BEGIN; INSERT INTO ballast VALUES(randomblob(5000000))')
+        with lab.failing_disk(SYNCS_HANG='hang'):
+            mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+        shows('d/x.db', 1), time.sleep(0.5)  # nothing shows that the move asks for WRITE; an earlier commit only weakens the case
+        os.symlink('c/x.db-wal', 'hang'), db.execute('COMMIT'), eventually(lambda: os.path.exists('hang.seen'))
+        db.execute('PRAGMA busy_timeout=0'), insert(db, 2), os.remove('hang')
+    assert mover.wait() == 0
+    shows('d/x.db', 1, 2)

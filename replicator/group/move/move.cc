@@ -18,6 +18,8 @@ namespace tanist {
 namespace {
 
 constexpr int kMoveRoundsMax = 20;
+constexpr int kHoldsMax = 4;
+constexpr uint64_t kPauseBytes = 1u << 20;
 constexpr Nanos kQuickRound = 20ms;
 constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
@@ -134,6 +136,7 @@ struct Move {
     Status remove_target();
     Status copy_changes();
     Status make_way_for_checkpoint();
+    Status catch_up(const MoveSide::Chore& meanwhile);
     Status catch_up_and_hold();
     Moved complete(Nanos pause);
 };
@@ -365,6 +368,17 @@ Status Move::make_way_for_checkpoint() {
     return copy_changes();
 }
 
+Status Move::catch_up(const MoveSide::Chore& meanwhile) {
+    for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
+        const Instant began = boot_now();
+        TANIST_TRY(copy_changes());
+        TANIST_TRY(to.await(kReplicasFollowWithin, meanwhile));
+        TANIST_TRY(from.await(kReplicasFollowWithin, meanwhile));
+        if (boot_now() - began < kQuickRound) break;
+    }
+    return ok_status();
+}
+
 Status Move::catch_up_and_hold() {
     const auto make_way = [&] { return make_way_for_checkpoint(); };
     TANIST_TRY(sync_directory(directory_of(to.path)));
@@ -375,15 +389,15 @@ Status Move::catch_up_and_hold() {
         TANIST_TRY(to.await_archive(kReplicasFollowWithin, make_way));
     }
     views = TANIST_TRY(failing_views(api, from.path, unfinished_path(to.path)));
-    for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
-        const Instant began = boot_now();
-        TANIST_TRY(copy_changes());
-        TANIST_TRY(to.await(kReplicasFollowWithin, make_way));
-        TANIST_TRY(from.await(kReplicasFollowWithin, make_way));
-        if (boot_now() - began < kQuickRound) break;
+    // A large commit may end just before we get the lock. Writers must not wait for its copy.
+    for (int holds = 1;; ++holds, view.release()) {
+        TANIST_TRY(catch_up(make_way));
+        TANIST_TRY(hold_old_file(make_way));
+        held = boot_now();
+        const auto left = view.changed_since(copied);
+        const bool is_little = left && *left && (*left)->size() <= kPauseBytes / view.page_bytes();
+        if (is_little || holds == kHoldsMax) break;
     }
-    TANIST_TRY(hold_old_file(make_way));
-    held = boot_now();
     TANIST_TRY(copy_changes());
     TANIST_TRY(to.await(kWritersWaitLongest));
     return from.check();
