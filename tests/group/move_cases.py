@@ -560,3 +560,13 @@ def a_large_commit_just_before_the_pause_of_a_move_is_copied_outside_it(lab):
         db.execute('PRAGMA busy_timeout=0'), insert(db, 2), os.remove('hang')
     assert mover.wait() == 0
     shows('d/x.db', 1, 2)
+
+
+@case
+def the_new_file_of_a_move_takes_writes_while_its_wal_is_written_back(lab):
+    two_groups(lab), os.symlink('c/x.db', 'hang')
+    with lab.failing_disk(WRITES_HANG='hang'), waiting_move(lab):
+        run('a/x.db', 'INSERT INTO t VALUES(2)'), lab.nodes['d'].send_signal(signal.SIGCONT), eventually(lambda: os.path.exists('hang.seen'))
+        with stock('c/x.db') as db:
+            db.execute('PRAGMA busy_timeout=5000'), insert(db, 3), os.remove('hang')
+    shows('d/x.db', 1, 2, 3)

@@ -138,6 +138,7 @@ struct Move {
     Status make_way_for_checkpoint();
     Status catch_up(const MoveSide::Chore& meanwhile);
     Status catch_up_and_hold();
+    void close_target();
     Moved complete(Nanos pause);
 };
 
@@ -403,6 +404,18 @@ Status Move::catch_up_and_hold() {
     return from.check();
 }
 
+// A last close keeps all programs out. So the WAL is written back before it, and an open descriptor
+// delays the freeing of its pages. `target` has opened the file by another name, so it closes
+// first.
+void Move::close_target() {
+    const Result<File> wal = File::open_unchecked(to.path + "-wal", File::Mode::read);
+    const auto last = SqliteHandle::open(api, to.path, {});
+    target.reset();
+    if (!last) return;
+    static_cast<void>(write_back_safely(api, **last));  // after a failure, the close tries again
+    (*last)->leave_no_wal();
+}
+
 // Writers do not wait for the archive, so it gets their last commits after the move.
 Moved Move::complete(Nanos pause) {
     const auto archive = [&]() -> Status {
@@ -466,9 +479,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     if (!gone) return may_have_moved(gone.error());
     move.target->unlock(kLockWrite, 1, true);
     const Nanos pause = boot_now() - move.held;
-    // SQLite writes no WAL back for a connection whose file has another name now.
-    move.target.reset();
-    if (const auto last = SqliteHandle::open(api, move.to.path, {})) (*last)->leave_no_wal();
+    move.close_target();
     static_cast<void>(move.record(false));
     return move.complete(pause);
 }
