@@ -570,3 +570,14 @@ def the_new_file_of_a_move_takes_writes_while_its_wal_is_written_back(lab):
         with stock('c/x.db') as db:
             db.execute('PRAGMA busy_timeout=5000'), insert(db, 3), os.remove('hang')
     shows('d/x.db', 1, 2, 3)
+
+
+@case
+def a_refused_move_keeps_the_journal_mode(lab):
+    create('a/x.db', 1, journal='delete'), lab.cluster('ab'), lab.cluster('cd'), create('c/x.db', 7)
+    with stock('a/x.db') as db:
+        for value in range(5):  # a file that was just written is not steady
+            insert(db, value)
+            assert 'exists already' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    with stock('a/x.db') as db:
+        assert (mode := db.execute('PRAGMA journal_mode').fetchone()[0]) == 'delete', mode

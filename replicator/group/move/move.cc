@@ -266,6 +266,10 @@ Status Move::create() {
         }
         return ok_status();
     };
+    const auto refuse_target = [&]() -> Status {
+        TANIST_TRY(refuse_taken());
+        return check_room_for_move(to.file, view);
+    };
     // The move would overwrite the pack and the replicas, which may have the only good copies.
     const std::string differing = from.file.group.differing();
     if (TANIST_TRY(read_names(differing)).contains(from.file.name)) {
@@ -279,6 +283,10 @@ Status Move::create() {
     // Our open would leave a -wal and a -shm with that mode, which outlast a later chmod.
     if (is_write_protected(from.path))
         return refused(from.path + " is write-protected, and a move must empty it; allow writes");
+    // Our open turns the file to WAL mode, and a refusal should change nothing.
+    static_cast<void>(view.refresh());  // it reads the mode even if the file is locked
+    if (!view.is_wal_mode()) TANIST_TRY(refuse_target());
+    view.close();
     TANIST_TRY(open_old_file());
     const auto refuse_moved = [&](const PageList&) -> Status {
         if (!TANIST_TRY(view.successor())) return view.check();
@@ -286,8 +294,7 @@ Status Move::create() {
     };
     TANIST_TRY(copy_newest(refuse_moved));
     copied = {};
-    TANIST_TRY(refuse_taken());
-    TANIST_TRY(check_room_for_move(to.file, view));
+    TANIST_TRY(refuse_target());
     const std::string unfinished = unfinished_path(to.path);
     Status done = fill_and_lock(unfinished);
     if (done) done = refuse_taken();
