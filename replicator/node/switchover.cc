@@ -247,6 +247,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     if (!files.empty())
         warn("all nodes go on with what " + target.name +
              " has of these files, which have a problem here: " + say_names(files));
+    if (const Status alone = refuse_arriving_move(site_.layout); !alone)
+        return begun.not_yet(alone.error().message);
     if (const std::string move = describe_interrupted_move(site_.layout); !move.empty())
         warn("only this node knows that " + move);
     if (!warning.empty()) begun.result["warning"] = warning;

@@ -581,3 +581,15 @@ def a_refused_move_keeps_the_journal_mode(lab):
             assert 'exists already' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
     with stock('a/x.db') as db:
         assert (mode := db.execute('PRAGMA journal_mode').fetchone()[0]) == 'delete', mode
+
+
+@case
+def a_switchover_of_the_new_group_waits_for_a_move_and_stops_no_writer(lab):
+    two_groups(lab)
+    with lab.write_lock('a/x.db'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+        shows('d/x.db', 1), mover.send_signal(signal.SIGSTOP)
+        assert 'a move into this group must end first' in str(lab.tanist('switchover', 'c', '--to', 'd', '--dry-run'))
+    mover.send_signal(signal.SIGCONT)
+    assert mover.wait() == 0
+    lab.must('switchover', 'c', '--to', 'd')

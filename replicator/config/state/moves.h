@@ -41,6 +41,23 @@ inline Status refuse_open_move(const Layout& group, const std::string& name) {
     return ok_status();
 }
 
+inline bool move_is_running(const Layout& group) {
+    Result<File> lock = File::open(group.move_lock(), File::Mode::read);
+    const Result<bool> is_free = lock ? lock->try_lock(false) : true;
+    return is_free && !*is_free;
+}
+
+// refused: a running move keeps the WRITE lock of its new file in this group.
+inline Status refuse_arriving_move(const Layout& group) {
+    const Result<NameSet> lines = read_moves(group);
+    for (const std::string& line : lines ? *lines : NameSet()) {
+        const bool arrives = line.find(move_arguments("", group.path_of(""))) != std::string::npos;
+        if (arrives && move_is_running(group))
+            return refused("a move into this group must end first: " + command_for(line));
+    }
+    return ok_status();
+}
+
 // "": there is none, or a move is running. With a `name`, only the moves of that database count.
 inline std::string describe_interrupted_move(const Layout& group, const std::string& name = "") {
     Result<NameSet> lines = read_moves(group);
@@ -50,10 +67,7 @@ inline std::string describe_interrupted_move(const Layout& group, const std::str
         return !name.empty() && !line.ends_with("/" + name) &&
                line.find(move_arguments("/" + name, "/")) == std::string::npos;
     });
-    if (lines->empty()) return "";
-    if (Result<File> lock = File::open(group.move_lock(), File::Mode::read)) {
-        if (const Result<bool> free = lock->try_lock(false); free && !*free) return "";
-    }
+    if (lines->empty() || move_is_running(group)) return "";
     return advice_for(group, *lines->begin());
 }
 
