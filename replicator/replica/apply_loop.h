@@ -55,6 +55,7 @@ class ApplyLoop {
     bool waits_for_readers();
     bool take_over_wal();
     void ask_more();
+    Result<std::string> copy_group();
     Result<std::string> copy_former_state(bool is_delayed);
     void save_former_state();
     bool stop_sync_if_held();

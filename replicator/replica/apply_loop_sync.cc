@@ -3,7 +3,9 @@
 
 #include "replicator/archive/lineage.h"
 #include "replicator/group/file_copy.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/disk.h"
+#include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/apply_loop.h"
@@ -63,9 +65,7 @@ Result<std::string> save_at_log_end(const ReplicaShared& shared) {
     return path;
 }
 
-// Copies each database of the pack to Layout::removed(). Which ones the sync changes is not known
-// yet.
-Result<std::string> save_group(const SqliteApi& api, const Layout& layout) {
+Status save_from_pack(const SqliteApi& api, const Layout& layout, NameSet& saved) {
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     const std::vector<std::string> names = TANIST_TRY(pack->names());
     for (const std::string& name : names) {
@@ -73,8 +73,29 @@ Result<std::string> save_group(const SqliteApi& api, const Layout& layout) {
         const PackedFile packed = TANIST_TRY(pack->find(name)).value_or(PackedFile{});
         const std::string path = TANIST_TRY(dated_path(layout.removed(), name));
         TANIST_TRY(extract(*pack, packed, {.path = path, .synced = true}));
+        saved.insert(name);
     }
-    return layout.removed();
+    return ok_status();
+}
+
+// A reader's open or close may interrupt the copy. A file that is no database needs none.
+Status save_from_file(const SqliteApi& api, const Layout& layout, const std::string& name) {
+    constexpr int kCopyTriesMax = 20;
+    FileView view(api, layout.path_of(name));
+    const auto save = [&]() -> Status {
+        TANIST_TRY(view.refresh_steadily());
+        PageList all;
+        add_range(all, 0, view.pages());
+        const std::string path = TANIST_TRY(dated_path(layout.removed(), name));
+        return write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); });
+    };
+    for (int tries = 1;; ++tries, pause_for(5ms)) {
+        const Status saved = save();
+        if (saved || is_missing_or_empty(view.path())) return ok_status();
+        const Errc code = saved.error().code;
+        if (code == Errc::invalid) return ok_status();
+        if ((code != Errc::busy && code != Errc::refused) || tries == kCopyTriesMax) return saved;
+    }
 }
 
 // An idle connection with a rollback journal holds no lock. It keeps its cache if the primary's
@@ -192,8 +213,42 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.to_net.put(receiver_event::SyncFailed{sync_number_, error.message});
 }
 
+// Copies each database to Layout::removed(). Which ones the sync changes is not known yet. The loss
+// or damage of the pack may be the cause of the sync, and then the files are the last good state.
+Result<std::string> ApplyLoop::copy_group() {
+    const Layout& layout = shared_.layout;
+    const auto check_room = [&](uint64_t bytes) {
+        return check_room_for_copy(layout, bytes, sink_->progress().bytes_total);
+    };
+    NameSet saved;
+    const bool trusts_pack = unpacker_ != nullptr;
+    if (trusts_pack) {
+        const PageReader pack = TANIST_TRY(PageReader::open(applier_->handle()));
+        TANIST_TRY(check_room(bytes_of(pack)));
+        if (save_from_pack(shared_.api, layout, saved)) return layout.removed();
+    }
+    std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    std::erase_if(names, [&](const std::string& name) { return saved.contains(name); });
+    uint64_t bytes = 0;
+    for (const std::string& name : names) {
+        if (const Result<FileStat> file = stat_path(layout.path_of(name))) bytes += file->bytes;
+    }
+    if (bytes == 0 && !trusts_pack) return std::string();
+    TANIST_TRY(check_room(bytes));
+    unpacker_.reset();  // the close of a view would drop its locks
+    Status all = ok_status();
+    for (const std::string& name : names) {
+        if (Status one = save_from_file(shared_.api, layout, name); !one)
+            all = std::move(one).error().in("the copies in " + layout.removed() + " lack " + name);
+    }
+    if (trusts_pack) open_files();
+    TANIST_TRY(all);
+    return layout.removed();
+}
+
 // Returns the copy's path. "": no state is worth a copy.
 Result<std::string> ApplyLoop::copy_former_state(bool is_delayed) {
+    if (shared_.layout.is_group()) return copy_group();
     // Another program may have made the file, so that no applier has it.
     std::unique_ptr<SqliteHandle> other;
     if (!applier_) {
@@ -208,16 +263,16 @@ Result<std::string> ApplyLoop::copy_former_state(bool is_delayed) {
     if (!is_delayed && (changed == 0 || bytes > std::max(kAlwaysSavedBytes, 4 * changed)))
         return std::string();
     TANIST_TRY(check_room_for_copy(shared_.layout, bytes, sync.bytes_total));
-    return shared_.layout.is_group() ? save_group(shared_.api, shared_.layout)
-                                     : save_database(pages, shared_.layout);
+    return save_database(pages, shared_.layout);
 }
 
 // The cause of a sync may be an accident with the primary's file, and this may be the last good
 // state. Commits may wait for this replica, so the sync goes on without a copy.
 void ApplyLoop::save_former_state() {
-    const bool has_database = applier_ || intent_.fsync_failed();
-    const bool is_delayed = has_database && shared_.settings.apply_delay != 0s;
     const bool is_group = shared_.layout.is_group();
+    const bool has_database =
+        applier_ || intent_.fsync_failed() || (is_group && path_exists(shared_.layout.follows()));
+    const bool is_delayed = has_database && shared_.settings.apply_delay != 0s;
     if (shared_.installing.load() || saved_at_ == applied() ||
         (!is_delayed && (is_group || shared_.settings.keep_removed == 0s)))
         return;

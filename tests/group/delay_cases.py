@@ -1,4 +1,6 @@
 """A replica lags on purpose, and its log has a commit that the next primary lacks."""
+import shutil
+
 from groups import *
 from outdated_cases import slow_sync
 from schema_cases import for_group_and_single
@@ -74,3 +76,45 @@ def a_switchover_is_refused_if_only_this_delayed_node_could_confirm_applied(lab)
     lab.set('b', ack='applied:1'), lab.stop('b'), lab.start('b'), lab.streams('a')
     assert 'this node has an apply_delay' in str(lab.tanist('switchover', 'a').get('error'))
     os.mkdir('c', 0o700), lab.start('c'), lab.add('a', 'c'), lab.streams('a', 2), lab.must('switchover', 'a', '--to', 'b')
+
+
+def lose_pack():
+    [os.remove(path) for path in glob.glob('b/.group') + glob.glob('b/.group-[ws]*')]
+
+
+def damage_pack():
+    with open('b/.group', 'r+b') as pack:
+        before = os.fstat(pack.fileno())
+        pack.seek(before.st_size // 8192 * 4096), pack.write(b'\xff' * 65536)
+    os.utime('b/.group', ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+for name, harm in {'lost': lose_pack, 'damaged': damage_pack, 'restored': lambda: shutil.copy('old', 'b/.group')}.items():
+    def test(lab, harm=harm):
+        create('a/x.db', 1), create('a/big.db', 7, megabytes=1), lab.cluster(), lab.stop('b'), shutil.copy('b/.group', 'old'), lab.start('b')
+        insert(lab.waiting('a/x.db', 'applied:1'), 2), lab.stop('b'), lab.start('b', '--apply-delay', '1h')
+        lab.waiting('a/x.db').execute('DELETE FROM t'), lab.stop('b'), harm(), lab.start('b', '--apply-delay', '1h')
+        eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b')), shows('b/x.db')
+        assert [1, 2] in removed('b') and [7] in removed('b')
+    test.__name__ = f'a_delayed_replica_whose_pack_was_{name}_keeps_its_databases_before_the_sync'
+    case(test)
+
+
+@case
+def a_hold_without_a_daemon_warns_if_a_database_still_gets_a_commit(lab):
+    create('a/x.db', 1), create('a/y.db'), lab.cluster(), lab.stop('b')
+    assert 'warning' not in lab.must('hold', 'b')
+    lab.must('hold', '--release', 'b'), lab.start('b'), lab.streams('a')
+    with lab.write_lock('b/x.db'):
+        lab.waiting('a/x.db').execute('DELETE FROM t'), insert(lab.waiting('a/y.db', 'applied:1'), 1), lab.stop('b')
+    assert 'copy the files' in lab.must('hold', 'b')['warning']
+
+
+@case
+def a_delayed_replica_saves_a_file_that_is_behind_from_its_pack(lab):
+    create('a/x.db', 1), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['problems']), lab.stop('b'), lab.start('b', '--apply-delay', '1h')
+        lab.waiting('a/x.db').execute('DELETE FROM t'), eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b'))
+    shows('b/x.db')
+    assert [1, 2] in removed('b')
