@@ -21,6 +21,7 @@ Status write_again(const std::string& path) {
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
     const size_t page_bytes = packed.page_bytes;
     Bytes images;
+    DatabaseHeader header{};  // it is written last, so SQLite refuses an unfinished file
     for (uint32_t done = 0; done < packed.pages;) {
         const uint64_t offset = done * page_bytes;
         images.resize(std::min(kExtractBytes, (packed.pages - done) * page_bytes));
@@ -30,11 +31,12 @@ Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& f
             if (!std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), images.begin()))
                 return invalid(not_a_database(file.path()));
             (marked ? set_replica_page_1 : set_primary_page_1)(images);
+            std::swap_ranges(header.begin(), header.end(), images.begin());
         }
         TANIST_TRY(file.write_at(offset, images));
         if (ends_write_back_step(offset, images.size())) file.begin_write_back();
     }
-    return ok_status();
+    return file.write_at(0, header);
 }
 
 Status extract(Pack& pack, const PackedFile& packed, const Extraction& how) {

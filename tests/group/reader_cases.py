@@ -52,3 +52,13 @@ def an_open_descriptor_of_the_wal_index_hides_no_writer_by_another_name(lab):
     with lab.hanging_thread('a', 'pack'):
         lab.spawn(['sleep', 'infinity'], 'sleep.log', stdin=open(A + '-shm')), os.link(A, 'link'), (db := stock('link').thing), insert(db, 2)
     eventually(lambda: 'open by another name' in str(lab.databases('a')))
+
+
+@case
+def a_kill_while_the_empty_file_of_an_early_reader_is_filled_leaves_nothing_diverged(lab):
+    create('a/y.db'), os.symlink('b/x.db', 'slow')
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow'):
+        lab.cluster()
+    run('b/x.db', 'SELECT * FROM sqlite_schema'), create('new', 1, megabytes=20), os.rename('new', 'a/x.db')
+    eventually(lambda: os.path.getsize('b/x.db')), lab.kill('b'), lab.start('b'), shows('b/x.db', 1)
+    assert lab.saved('b') == []
