@@ -52,3 +52,14 @@ def an_outdated_schema_stays_refused_on_a_node_that_joins_anew(lab):
     lab.kill('a'), start(lab, 'b'), promote_by_force(lab, B), run(B, 'CREATE TABLE other(v)')
     start(lab, 'a'), become_equal('b', 'a'), lab.stop('a'), join_anew(lab)
     assert failure(db, 'SELECT * FROM mine') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
+def a_position_of_a_former_primary_covers_its_last_commit_or_is_zero(lab):
+    create('a/x.db'), lab.cluster(), lab.must('switchover', 'a'), lab.streams('b'), insert(db := lab.waiting('b/x.db', 'applied:1'), 1)
+    ask = lambda name: db.execute('PRAGMA tanist_' + name).fetchone()[0]
+    least, switchover = ask('position'), beside(lab.must, 'switchover', 'b')
+    while ask('role') != 'replica' and not switchover.done():
+        pass
+    first = ask('position'); switchover.result()
+    assert first.endswith(':0') or int(first.split(':')[1]) >= int(least.split(':')[1]), (least, first)

@@ -457,6 +457,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     // Programs read a replica's position at once, and it must cover their commits.
     site_.control->applied_lsn.store(differs ? 0 : end.position.lsn.value);
     site_.control->applied_epoch.store(end.position.epoch.value);
+    site_.control.set_shown(Lsn(0));  // until a group's files are checked
     role_.show(Role::replica);
     return role_.start_replica();
 }
