@@ -54,10 +54,17 @@ Exit hold_without_daemon(const Options& options, const Layout& layout) {
     const Status kept = keep_held(layout, !options.release);
     audit_outcome(layout, options.release ? "hold --release" : "hold", layout.db, kept);
     TANIST_TRY(kept);
-    return print_done({{"done", true}},
-                      options.target + " is served by no tanistd; the next one " +
-                          (options.release ? "applies its log" : "applies nothing"),
-                      options.json);
+    Json result{{"done", true}};
+    std::string said = options.target + " is served by no tanistd; the next one " +
+                       (options.release ? "applies its log" : "applies nothing");
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!options.release && layout.is_group() && (!control || (*control)->group.pending != 0)) {
+        result["warning"] =
+            "some databases may lack commits that the pack has, and get those at the start; copy "
+            "the files that you need before you start tanistd";
+        said += "\nwarning: " + text(result, "warning");
+    }
+    return print_done(result, said, options.json);
 }
 
 // An engine inside an application (ship=thread) takes no commands. It obeys the control block.
