@@ -379,8 +379,9 @@ void ApplyLoop::run() {
         Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
         if (std::exchange(polls_readers_, false)) for_files = RestartWait::kPollEvery;
         if (applier_ && !syncing_ && applier_->is_writing_back()) for_files = Nanos(0);
-        const Nanos next =
-            std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
+        const Nanos for_delay =
+            applier_ && !stuck_ && !syncing_ ? delay_.next() - boot_now() : kIdle;
+        const Nanos next = std::clamp(std::min(for_delay, for_files), Nanos(1ms), kIdle);
         const uint64_t published = publications_;
         const Instant ready = boot_now();
         std::vector<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
