@@ -161,9 +161,11 @@ Status extract_missing(const SqliteApi& api, const std::string& pack, const Layo
 struct Difference {
     int64_t tag = 0;
     PageList pages;
+    FilePlace place;
 };
 
-// A page that the pack has got since the last look was only on its way.
+// A page that the pack has got since the last look was only on its way. But if a file follows the
+// pack and stands still, it only falls further behind.
 Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std::string& name,
               Difference& difference) {
     const auto packed = TANIST_TRY(pack.find(name));
@@ -175,14 +177,15 @@ Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std:
         return corrupt("the pack does not have this database");
     PageList pages = difference.pages;
     const auto arrived = TANIST_TRY(pack.changed_since(*packed, difference.tag));
-    if (arrived) {
-        std::erase_if(pages, [&](uint32_t n) { return std::ranges::binary_search(*arrived, n); });
-    } else {
+    const FilePlace &then = difference.place, &now = view.place();
+    if (!arrived) {
         add_range(pages, 0, packed->pages);
+    } else if (then.stamp != now.stamp || then.wal != now.wal || !follows_pack(layout, name)) {
+        std::erase_if(pages, [&](uint32_t n) { return std::ranges::binary_search(*arrived, n); });
     }
     normalize(pages, packed->pages);
     const PageList differing = TANIST_TRY(differing_pages(view, pack, *packed, pages));
-    difference = {packed->tag, differing};
+    difference = {packed->tag, differing, now};
     if (differing.empty()) return ok_status();
     return corrupt("pages that differ from the pack: " + std::to_string(differing.size()));
 }
