@@ -13,6 +13,8 @@
 #include "replicator/group/move/move.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/event.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/local/ship_lock.h"
@@ -84,6 +86,33 @@ Status refuse_plain_archive(const Layout& from, const Layout& to) {
                    " would archive the database without it; set it there, or add --force");
 }
 
+// Only the daemon records a difference, or its end. So if its list disagrees with this comparison,
+// it is asked to repeat that. A large file may take longer than this function waits.
+Status tell_daemon(const Layout& layout, const FilesCompared& files) {
+    constexpr Nanos kVerdictPatience = 5s;
+    NameSet waiting = files.locked;
+    for (const GroupProblem& problem : read_group_problems(layout)) waiting.insert(problem.name);
+    const bool forgets = path_exists(layout.follows());  // on a primary, only an operator does
+    const auto disputed = [&]() -> Result<NameSet> {
+        const NameSet listed = TANIST_TRY(read_names(layout.differing()));
+        NameSet names;
+        for (const std::string& name : files.names) {
+            const bool differs = files.differing.contains(name);
+            if (differs != listed.contains(name) && (differs || forgets) && !waiting.contains(name))
+                names.insert(name);
+        }
+        return names;
+    };
+    if (!engine_lives(layout.ship_lock())) return ok_status();
+    NameSet asked = TANIST_TRY(disputed());
+    if (asked.empty()) return ok_status();
+    asked.merge(TANIST_TRY(read_names(layout.compare_first())));
+    TANIST_TRY(write_names(layout.compare_first(), asked));
+    const Instant give_up = boot_now() + kVerdictPatience;
+    while (!TANIST_TRY(disputed()).empty() && boot_now() < give_up) pause_for(20ms);
+    return ok_status();
+}
+
 }  // namespace
 
 Status set_up_group(const Layout& layout, const Options& options) {
@@ -116,6 +145,8 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     if (engine_lives(layout.ship_lock()))
         static_cast<void>(await_packer(linked_sqlite(), layout, options.only));
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
+    if (const Status told = tell_daemon(layout, files); !told)
+        note(NoteLevel::warning, "the status may not show this result: " + told.error().message);
     std::map<std::string, std::string> damaged, unchecked;
     for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
         // SQLite would join such a file with any WAL beside it.

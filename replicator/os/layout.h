@@ -70,6 +70,7 @@
 //   saved-tags    the states last saved as diverged         group/ledger.h
 //   differing     files that a replica found to differ      group/unpacker/
 //   comparing     the files that are still to compare       group/comparison/
+//   compare-first those for which `tanist verify` asks      group/comparison/
 //   mounts        the subdirectories that are mount points  group/mounts.h
 //   behind        primary: files that still follow the pack group/unpacker/
 //   directories   primary: the identity of each directory   group/packer/
@@ -165,6 +166,7 @@ struct Layout {
     std::string follows() const { return directory + "/follows"; }
     std::string differing() const { return directory + "/differing"; }
     std::string comparing() const { return directory + "/comparing"; }
+    std::string compare_first() const { return directory + "/compare-first"; }
     std::string doubted() const { return directory + "/doubted"; }
     std::string saved_tags() const { return directory + "/saved-tags"; }
     std::string behind() const { return directory + "/behind"; }

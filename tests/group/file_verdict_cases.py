@@ -29,3 +29,28 @@ def an_export_waits_for_a_stuck_file_whose_pages_keep_changing(lab):
     with lab.write_lock('a/x.db'):
         lab.start('a'), eventually(lambda: lab.saved('a') and lab.databases('a')['problems'])
         assert 'would miss rows' in str(lab.tanist('diverged', 'export', 'a', 'x.db', 'out.db'))
+
+
+def damage(lab, node):
+    """A second write to a mapped page changes no time of the file, and causes no event."""
+    lab.small_disk(node), create('a/x.db', "'good'"), create('a/y.db'), lab.cluster(), lab.must('pause', 'a'), lab.stop(node)
+    with open(node + '/x.db', 'r+b') as file, mmap.mmap(file.fileno(), 0) as mapped:
+        mapped[8188] = mapped[8188]
+        lab.start(node), lab.streams('a'), eventually(lambda: not any(path.endswith('x.db-wal') for path in lab.open_files(node)))
+        time.sleep(1)  # the daemon looks again at a file whose time is very recent
+        mapped[8188:8192] = b'evil'
+    lab.must('resume', 'a')
+
+
+@case
+def a_file_that_verify_finds_different_on_a_replica_prevents_a_switchover_until_it_is_equal(lab):
+    damage(lab, 'b')
+    assert list(lab.tanist('verify', 'b')['files']['differing']) == ['x.db']
+    eventually(lambda: 'x.db differs' in lab.problems('b'))
+    assert 'may be damaged' in str(lab.tanist('switchover', 'a'))
+    os.utime('b/x.db'), shows('b/x.db', 'good'), lab.must('verify', 'b'), eventually(lambda: not lab.problems('b')), lab.must('switchover', 'a')
+
+
+@case
+def a_file_that_verify_finds_different_on_the_primary_is_a_problem(lab):
+    damage(lab, 'a'), lab.tanist('verify', 'a'), eventually(lambda: 'x.db differed' in lab.problems('a'))

@@ -61,6 +61,23 @@ void ComparisonQueue::add(NameSet names) {
     add_from(first, names);
 }
 
+// A list that cannot be removed would begin its comparisons again and again.
+void ComparisonQueue::take_requests() {
+    const Result<NameSet> names = read_names(layout_.compare_first());
+    if (!names || names->empty() || !remove_path(layout_.compare_first())) return;
+    std::map<std::string, uint32_t> compared;
+    std::erase_if(turns_, [&](const auto& one) {
+        const Turn& turn = one.second;
+        return names->contains(turn.name) && compared.emplace(turn.name, turn.pages).second;
+    });
+    for (const std::string& name : *names) {
+        if (check_name(name))
+            turns_.emplace(Instant(),
+                           Turn{.name = name, .pages = compared[name], .has_begun = true});
+    }
+    is_kept_ = false;
+}
+
 void ComparisonQueue::add_from(const std::string& first, const NameSet& names) {
     std::vector<std::string> ordered(names.begin(), names.end());
     std::ranges::rotate(ordered, std::ranges::lower_bound(ordered, first));

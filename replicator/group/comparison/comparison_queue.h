@@ -38,6 +38,9 @@ class ComparisonQueue {
     void resume(NameSet names);
     // A file that waits already keeps its turn, so frequent verifications leave none out.
     void add(NameSet names);
+    // Puts the files of Layout::compare_first() at the front, and removes that list. A file keeps
+    // its progress, so frequent requests do not keep its comparison from ending.
+    void take_requests();
     // Both write Layout::comparing() if the queue has changed. The second one does that seldom.
     // A notice reports a failure.
     // Requires: Layout::differing() has each difference so far, or a restart would lose it.

@@ -142,6 +142,7 @@ void Packer::run() {
         } else if (!draining_) {
             if (boot_now() >= stamps_due_) {
                 compare_stamps();
+                if (!overdue_comparison_.valid()) comparison_.take_requests();
                 if (pack_) pack_->write_back_when_due(control_);
                 ledger_.set_problem(".files", restore_own_files());
                 ledger_.set_problem(".hangs", check_reads(kHangIsProblemAfter));

@@ -84,6 +84,7 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool rec
     round(applied, limits::kLargeFileBytes);
     if (boot_now() >= close_due_) {
         close_idle();
+        if (!compares_) comparison_.take_requests();
         if (watch_ && !control_.was_removed()) ledger_.set_problem(".files", restore_own_files());
     }
     Lsn shown = backlog_shows_.value_or(seen_);
