@@ -265,9 +265,9 @@ Exit list_saved_databases(const Options& options) {
     return print_saved(options, list, list.empty() ? none : table(rows));
 }
 
-Status refuse_stale_pack(const Layout& layout) {
+Status refuse_stale_pack(const Layout& layout, const std::string& only) {
     const ActingAsOwner owner(layout.db);
-    const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout, ""));
+    const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout, only));
     if (late.empty()) return ok_status();
     return refused("the pack is behind " + say_databases(late));
 }

@@ -23,7 +23,7 @@ Exit print_saved(const Options& options, const Json& list, const std::string& sh
 Result<Json> read_saved_databases(const Options& options);
 Exit list_saved_databases(const Options& options);
 // As await_packer(). refused: the pack lacks commits of the databases that the message names.
-Status refuse_stale_pack(const Layout& layout);
+Status refuse_stale_pack(const Layout& layout, const std::string& only);
 
 struct GroupCopy {
     std::string out;   // a new directory; with `only`, a new file

@@ -1,3 +1,5 @@
+#include <set>
+
 #include "replicator/base/text/json_text.h"
 #include "replicator/http/answers.h"
 
@@ -82,9 +84,10 @@ void add_databases(Exposition& out, const Json& all) {
     out.counter("databases_removed_total", "deleted databases", at(all, "removed"));
     out.family("database_problem", "gauge", "1 while this database is not replicated");
     const Json& asked = at(all, "asked");
-    for (const Json& one : at(all, "problems")) {
-        if (at(one, "name") != at(asked, "name")) out.sample(true, "name", at(one, "name"));
-    }
+    std::set<Json> names(at(all, "differing").begin(), at(all, "differing").end());
+    for (const Json& one : at(all, "problems")) names.insert(at(one, "name"));
+    names.erase(at(asked, "name"));
+    for (const Json& name : names) out.sample(true, "name", name);
     if (asked.is_object()) out.sample(!text(asked, "problem").empty(), "name", at(asked, "name"));
     out.family("database_bytes", "gauge", "size of the database that ?database= names");
     out.sample(at(asked, "bytes"), "name", at(asked, "name"));

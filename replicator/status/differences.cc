@@ -206,6 +206,22 @@ std::string why_node_differs(const Layout& layout, Role role) {
            layout.differs();
 }
 
+std::string why_differs(const Layout& layout, const Json& status, const std::string& only) {
+    const Result<NameSet> names = only.empty() ? NameSet() : read_names(layout.differing());
+    const bool names_others = names && !names->empty() && !names->contains(only);
+    if (names_others && !path_exists(layout.differs())) return why_unequal(status);
+    return text(at(status, "problems"), "differs");
+}
+
+Json differing_files(const Layout& group, size_t count) {
+    Json first = Json::array();
+    const Result<NameSet> names = read_names(group.differing());  // why_node_differs() reports
+    for (const std::string& name : names ? *names : NameSet()) {
+        if (first.size() < count) first.push_back(name);
+    }
+    return first;
+}
+
 std::string why_file_differs(const Layout& group, const std::string& name) {
     if (is_missing_or_empty(group.path_of(name)))
         return "the pack has this database, but its file here is missing or not complete yet";

@@ -39,6 +39,10 @@ void count_verified(Json& status);
 Status keep_differs(const Layout& layout, bool differs);
 // "" if neither this node's database nor a file of its group is known to differ.
 std::string why_node_differs(const Layout& layout, Role role);
+// The problem "differs" of a status. With a name `only`, the group's other files do not count.
+std::string why_differs(const Layout& layout, const Json& status, const std::string& only);
+// The first few names of Layout::differing().
+Json differing_files(const Layout& group, size_t count);
 // For a database that the pack has. "" if its file is there, and is not known to differ.
 std::string why_file_differs(const Layout& group, const std::string& name);
 // "" unless a single primary owes a gap for a change of its file. Without proof of a restore, that

@@ -364,6 +364,7 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
                          {"found", group.found.load()},
                          {"renamed", group.renamed.load()},
                          {"removed", group.removed.load()},
+                         {"differing", differing_files(layout, kProblemsShown - problems.size())},
                          {"problems", problems}};
 }
 

@@ -54,3 +54,17 @@ def a_file_that_verify_finds_different_on_a_replica_prevents_a_switchover_until_
 @case
 def a_file_that_verify_finds_different_on_the_primary_is_a_problem(lab):
     damage(lab, 'a'), lab.tanist('verify', 'a'), eventually(lambda: 'x.db differed' in lab.problems('a'))
+
+
+@case
+def a_difference_is_shown_under_the_name_of_its_file_and_no_other(lab):
+    damage(lab, 'b'), lab.must('verify', 'a'), eventually(lambda: 'x.db differs' in lab.problems('b'))
+    assert lab.databases('b')['differing'] == ['x.db']
+    assert [lab.tanist('doctor', f'b/{name}.db')['fail'] for name in 'xy'] == [1, 0]
+    assert ['differs' in lab.must('backup', f'b/{name}.db', name)['warning'] for name in 'xy'] == [True, False]
+
+
+@case
+def doctor_of_one_database_leaves_out_the_unpacked_commits_of_another(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), lab.must('pause', 'a'), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(1)')
+    assert [lab.tanist('doctor', f'a/{name}.db')['fail'] for name in 'xy'] == [1, 0]

@@ -11,6 +11,7 @@
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/backup.h"
 #include "replicator/shm/pack_request.h"
+#include "replicator/status/differences.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -123,7 +124,7 @@ std::string warning_of(const Layout& layout) {
     const std::optional<GroupFile> file = find_group(layout);
     const Layout& node = file ? file->group : layout;
     const Json status = status_document(node);
-    const std::string differs = text(at(status, "problems"), "differs");
+    const std::string differs = why_differs(node, status, file ? file->name : "");
     const std::string old = why_copy_is_old(node, file, status);
     return differs + (differs.empty() || old.empty() ? "" : "; also, ") + old;
 }
@@ -150,7 +151,7 @@ Exit run_backup(const Options& options) {
     const auto copy = [&](const std::string& out) {
         return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});
     };
-    const Status current = layout.is_group() ? refuse_stale_pack(layout) : ok_status();
+    const Status current = layout.is_group() ? refuse_stale_pack(layout, "") : ok_status();
     CopyFindings found;
     const Result<Backup> done = layout.is_group()
                                     ? copy_group({options.out, "", !options.no_check}, copy, found)

@@ -56,6 +56,6 @@ void find_place(const Layout& layout, Findings& findings);
 // replicated.
 void find_processes(const Layout& layout, const std::string& only, Findings& findings);
 // replication_findings.cc: node, engine, replicas, log.
-void find_replication(const Layout& layout, Findings& findings);
+void find_replication(const Layout& layout, const std::string& only, Findings& findings);
 
 }  // namespace tanist

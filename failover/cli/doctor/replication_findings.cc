@@ -18,6 +18,7 @@
 #include "replicator/os/file.h"
 #include "replicator/peer/status_poll.h"
 #include "replicator/status/advice.h"
+#include "replicator/status/differences.h"
 #include "replicator/status/status.h"
 #include "replicator/wire/address/resolver.h"
 
@@ -51,9 +52,10 @@ void find_replaced(const Layout& layout, const LastChange& last, Findings& findi
          engine_command(layout)});
 }
 
-void find_unlogged(const Layout& layout, const LastChange& last, Findings& findings) {
+void find_unlogged(const Layout& layout, const std::string& only, const LastChange& last,
+                   Findings& findings) {
     if (layout.is_group()) {
-        if (const Status packed = refuse_stale_pack(layout); !packed)
+        if (const Status packed = refuse_stale_pack(layout, only); !packed)
             findings.fails("engine", packed.error().message, engine_command(layout));
         return;
     }
@@ -518,7 +520,7 @@ void find_other_problems(const Json& problems, Findings& findings) {
         const auto has_failed = [&](const Finding& one) {
             return one.check == kind && one.level == FindingLevel::fail;
         };
-        if (std::ranges::count(kWithOwnCheck, kind) != 0 ||
+        if (problem.value() == "" || std::ranges::count(kWithOwnCheck, kind) != 0 ||
             std::ranges::any_of(findings, has_failed))
             continue;
         findings.push_back({kind, kind == "fenced" ? FindingLevel::warn : FindingLevel::fail,
@@ -539,7 +541,7 @@ void find_failed_comparisons(const Layout& layout, const Json& status, Findings&
 
 }  // namespace
 
-void find_replication(const Layout& layout, Findings& findings) {
+void find_replication(const Layout& layout, const std::string& only, Findings& findings) {
     Result<NodeFile> node = read_node_file(layout.node());
     if (!node) {
         const bool absent = node.error().code == Errc::not_found;
@@ -568,7 +570,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     const bool runs = has_engine(layout, status);
     if (runs) last = {};
     if (node->role == Role::primary) {
-        if (!runs && path_exists(layout.log())) find_unlogged(layout, last, findings);
+        if (!runs && path_exists(layout.log())) find_unlogged(layout, only, last, findings);
         find_replicas(layout, status, last, findings);
         find_failed_comparisons(layout, status, findings);
         const Json& archive = at(status, "archive");
@@ -579,7 +581,9 @@ void find_replication(const Layout& layout, Findings& findings) {
     }
     if (node->role == Role::replica) find_successors_archive(layout, node->group, findings);
     find_authority(layout, status, node->group, findings);
-    find_other_problems(at(status, "problems"), findings);
+    Json problems = at(status, "problems");
+    if (problems.contains("differs")) problems["differs"] = why_differs(layout, status, only);
+    find_other_problems(problems, findings);
 }
 
 }  // namespace tanist
