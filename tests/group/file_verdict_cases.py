@@ -68,3 +68,12 @@ def a_difference_is_shown_under_the_name_of_its_file_and_no_other(lab):
 def doctor_of_one_database_leaves_out_the_unpacked_commits_of_another(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster(), lab.must('pause', 'a'), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(1)')
     assert [lab.tanist('doctor', f'a/{name}.db')['fail'] for name in 'xy'] == [1, 0]
+
+
+@case
+def doctor_does_not_fail_for_a_file_that_was_removed_while_no_daemon_runs(lab):
+    create('a/x.db'), lab.cluster(), pathlib.Path('a/junk.db').write_text('x' * 5000), eventually(lambda: lab.databases('a')['problems'])
+    lab.must('pause', 'a'), lab.stop('a')
+    assert lab.tanist('doctor', 'a')['fail']
+    os.remove('a/junk.db')
+    assert not lab.tanist('doctor', 'a')['fail']

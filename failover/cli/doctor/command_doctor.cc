@@ -8,6 +8,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/file.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -20,11 +21,16 @@ void find_group_files(const Layout& layout, const std::string& only, Findings& f
     const Result<uint64_t> bytes =
         only.empty() ? uint64_t{0} : packed_bytes(linked_sqlite(), layout, only);
     if (!bytes) findings.fails("database", only + ": " + bytes.error().message, "");
+    const bool is_served = engine_lives(layout.ship_lock());
     std::set<std::string> said;  // all databases of a missing directory have its problem
     for (const GroupProblem& problem : read_group_problems(layout)) {
         if (!only.empty() && problem.name != only && !problem.name.starts_with('.')) continue;
         if (!said.insert(problem.sentence).second) continue;
-        findings.fails("group", problem.sentence, "remove that cause; no restart is needed");
+        if (is_served)
+            findings.fails("group", problem.sentence, "remove that cause; no restart is needed");
+        else
+            findings.warns("group", "the last daemon has reported: " + problem.sentence,
+                           "remove that cause, unless you have; the next daemon looks again");
     }
     const Result<Patterns> patterns = Patterns::read(layout);
     const Result<std::vector<std::string>> names = list_files(layout);
