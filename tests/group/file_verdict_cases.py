@@ -77,3 +77,9 @@ def doctor_does_not_fail_for_a_file_that_was_removed_while_no_daemon_runs(lab):
     assert lab.tanist('doctor', 'a')['fail']
     os.remove('a/junk.db')
     assert not lab.tanist('doctor', 'a')['fail']
+
+
+@case
+def doctor_fails_for_a_link_that_the_group_does_not_replicate(lab):
+    create('a/x.db'), create('far.db'), os.symlink('../far.db', 'a/link.db'), lab.cluster()
+    assert (said := lab.tanist('doctor', 'a/link.db'))['fail'] and 'leads by a link' in str(said)

@@ -79,7 +79,10 @@ Exit run_doctor(const Options& options) {
                    findings.end());
     if (awaits_data)
         findings.fails("database", "this replica has none yet", "wait for a sync from the primary");
-    find_replication(layout, options.only, findings);
+    if (const Status linked = refuse_link_out_of_group(options.target, layout); !linked)
+        findings.fails("replication", linked.error().message, "");
+    else
+        find_replication(layout, options.only, findings);
     if (has_data && layout.is_group()) find_group_files(layout, options.only, findings);
     if (has_data) find_files(layout, options.only, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
