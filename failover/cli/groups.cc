@@ -119,7 +119,12 @@ Status set_up_group(const Layout& layout, const Options& options) {
     const std::vector<std::string>& patterns = options.patterns;
     const Patterns wanted = TANIST_TRY(Patterns::of(patterns));
     TANIST_TRY(check_group_directory(layout.root()));
-    TANIST_TRY(refuse_inner_groups(layout, wanted));
+    TANIST_TRY(check_directories_of(layout, wanted));
+    for (std::string directory : wanted.directories()) {
+        directory = layout.path_of(directory);
+        directory.pop_back();
+        if (path_exists(directory)) TANIST_TRY(check_group_directory(directory));
+    }
     TANIST_TRY(set_up_primary(layout));
     if (path_exists(layout.db)) {
         TANIST_TRY(check_pack(linked_sqlite(), layout.db));

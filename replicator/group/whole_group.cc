@@ -1,6 +1,7 @@
 #include "replicator/group/whole_group.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "replicator/base/text/printable.h"
 #include "replicator/config/state/moves.h"
@@ -375,9 +376,17 @@ Status replace_patterns(const SqliteApi& api, const Layout& layout, const Patter
     return patterns.write(layout);
 }
 
-Status refuse_inner_groups(const Layout& layout, const Patterns& patterns) {
-    for (const std::string& directory : patterns.directories())
+Status check_directories_of(const Layout& layout, const Patterns& patterns) {
+    for (const std::string& directory : patterns.directories()) {
         TANIST_TRY(refuse_inner_group(layout.root(), directory));
+        for (size_t end = 0; (end = directory.find('/', end + 1)) != std::string::npos;) {
+            const std::string path = layout.path_of(directory.substr(0, end));
+            if (std::error_code absent; std::filesystem::is_regular_file(path, absent))
+                return invalid(
+                    path +
+                    " is a file, but a pattern takes it for a directory; correct that pattern");
+        }
+    }
     return ok_status();
 }
 
@@ -395,9 +404,14 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
 }
 
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured) {
-    if (!path_exists(layout.db) && !path_exists(layout.patterns())) return configured.write(layout);
+    if (!path_exists(layout.db) && !path_exists(layout.patterns())) {
+        TANIST_TRY(check_directories_of(layout, configured));
+        return configured.write(layout);
+    }
     const Result<Patterns> present = patterns_of_primary(api, layout);
     if (!present) return ok_status();  // the engine meets the same error, and reports it
+    // A correction of the configuration would not take a pattern back.
+    TANIST_TRY(check_directories_of(layout, configured.without(present->as_set())));
     const Patterns all = TANIST_TRY(present->with(configured));
     return all.write(layout);
 }
@@ -418,7 +432,7 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
 }
 
 Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured) {
-    if (configured) TANIST_TRY(refuse_inner_groups(layout, *configured));
+    if (configured) TANIST_TRY(check_directories_of(layout, *configured));
     auto names = TANIST_TRY(list_files(layout, "", configured.value_or(Patterns())));
     // A reader that comes too early leaves an empty file.
     std::erase_if(

@@ -24,8 +24,8 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
 // For a primary that may follow another one. Takes back what `tanist init` has changed since the
 // last round. Returns the patterns that it had added.
 Result<Patterns> keep_packed_patterns(const SqliteApi& api, const Layout& layout);
-// invalid: the patterns reach into another group.
-Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);
+// invalid: the patterns reach into another group, or take a file for a directory.
+Status check_directories_of(const Layout& layout, const Patterns& patterns);
 // refused: the replicas would delete a database that the new patterns leave out.
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
 // The same, but a database that they leave out counts as deleted.

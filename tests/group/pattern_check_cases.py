@@ -23,3 +23,31 @@ for name, replace in {
         assert 'may have commits' in str(said := lab.tanist('switchover', 'a', '--to', 'b')) or values('b/eu/y.db') == [1, 2], said
     test.__name__ = 'a_switchover_leaves_no_commit_in_a_directory_that_became_' + name
     case(test)
+
+
+@case
+def a_refused_init_drops_no_database(lab):
+    create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster(), lab.stop('a'), os.mkdir('a/eu'), os.chmod('a/eu', 0o777)
+    assert 'can be written by others' in str(lab.tanist('init', 'a', '--drop', '--pattern', '*.db', '--pattern', 'eu/*.db'))
+    lab.start('a'), run('a/y.sqlite', 'INSERT INTO t VALUES(2)'), shows('b/y.sqlite', 1, 2)
+
+
+@case
+def a_refused_first_init_leaves_no_group(lab):
+    create('a/x.db', 1), os.mkdir('a/eu'), os.chmod('a/eu', 0o777)
+    assert 'error' in lab.tanist('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db')
+    lab.must('init', 'a/x.db')
+
+
+@case
+def a_configuration_that_takes_a_database_for_a_directory_adds_no_pattern(lab):
+    create('a/main.db', 1), lab.must('init', 'a', '--pattern', 'main.db')
+    assert 'main.db is a file' in lab.refusal(*configure('[group]\npath = "a"\n[[directory]]\npath = "a/main.db"\n'))
+    lab.cluster(), shows('b/main.db', 1)
+
+
+@case
+def a_configuration_adds_no_pattern_in_another_group(lab):
+    os.mkdir('a/eu'), create('a/x.db'), create('a/eu/y.db'), lab.cluster(), lab.must('init', 'a/eu'), lab.stop('a')
+    assert 'is another group' in lab.refusal(*configure('[[directory]]\npath = "a"\n[[directory]]\npath = "a/eu"\n'))
+    lab.start('a'), lab.streams('a'), lab.must('switchover', 'a', '--to', 'b')

@@ -53,7 +53,7 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {
     if (TANIST_TRY(read_restored_mark(layout.db)).unchanged) return follow_with_restored(layout);
     const bool may_replace = replace || TANIST_TRY(holds_replica(layout.db));
-    if (patterns && may_replace) TANIST_TRY(refuse_inner_groups(layout, *patterns));
+    if (patterns && may_replace) TANIST_TRY(check_directories_of(layout, *patterns));
     if (layout.is_group() && !may_replace) TANIST_TRY(refuse_databases(layout, patterns));
     NodeFile node = TANIST_TRY(set_up_replica(layout, may_replace));
     // The extension then refuses writes to these files before the first sync, too.
