@@ -481,6 +481,10 @@ std::string advise_set_up(const Layout& layout) {
 }
 
 Status refuse_part_of_group(const Layout& layout) {
+    if (layout.is_group() && layout.root().size() <= 1)
+        return invalid(
+            "/ cannot be a group, because the extension looks for none there; put the databases "
+            "below one directory");
     if (const std::optional<GroupFile> found = find_group(layout)) {
         return refused(layout.db +
                        " belongs to a group; name its directory: " + found->group.root());

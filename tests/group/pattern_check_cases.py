@@ -51,3 +51,9 @@ def a_configuration_adds_no_pattern_in_another_group(lab):
     os.mkdir('a/eu'), create('a/x.db'), create('a/eu/y.db'), lab.cluster(), lab.must('init', 'a/eu'), lab.stop('a')
     assert 'is another group' in lab.refusal(*configure('[[directory]]\npath = "a"\n[[directory]]\npath = "a/eu"\n'))
     lab.start('a'), lab.streams('a'), lab.must('switchover', 'a', '--to', 'b')
+
+
+@case
+def the_root_directory_is_no_group(lab):
+    assert '/ cannot be a group' in lab.refusal(*configure('[group]\npath = "/"\n'))
+    assert '/ cannot be a group' in str(lab.tanist('init', '/', '--pattern', '..'))  # this pattern keeps a fault from writing there
