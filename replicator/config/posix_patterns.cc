@@ -520,6 +520,9 @@ Result<std::optional<Patterns>> take_group(const std::string& path, std::vector<
     for (TomlEntry& entry : std::exchange(entries, {})) {
         const auto* text = std::get_if<std::string>(&entry.value);
         const std::string key = text == nullptr ? "" : entry.table + "." + entry.key;
+        if (entry.table == "group" && entry.table_index > 0)
+            return toml_error(path, entry.line,
+                              "one tanistd serves one group; start another for this one");
         if (key == "group.path") {
             root = {.directory = as_directory(*text), .given = *text};
         } else if (key == "directory.path") {

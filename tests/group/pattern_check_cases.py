@@ -57,3 +57,9 @@ def a_configuration_adds_no_pattern_in_another_group(lab):
 def the_root_directory_is_no_group(lab):
     assert '/ cannot be a group' in lab.refusal(*configure('[group]\npath = "/"\n'))
     assert '/ cannot be a group' in str(lab.tanist('init', '/', '--pattern', '..'))  # this pattern keeps a fault from writing there
+
+
+@case
+def a_second_group_in_a_configuration_is_refused(lab):
+    os.mkdir('c'), lab.must('init', 'a'), lab.must('init', 'c')
+    assert 'serves one group' in lab.refusal(*configure('[[group]]\npath = "a"\n[[group]]\npath = "c"\n'))
