@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <clocale>
 #include <filesystem>
 #include <map>
 #include <utility>
@@ -74,11 +75,16 @@ bool has_whole_lines(ByteView text) {
 }
 
 // A group may have thousands of patterns. Their directories have no wildcards, so most differ
-// early.
+// early. The extension must match the same names as the daemon, whatever the application's locale.
 bool fits(const std::string& pattern, const std::string& name) {
     const size_t file_at = name.rfind('/') + 1;
-    return pattern.compare(0, file_at, name, 0, file_at) == 0 &&
-           ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
+    if (pattern.compare(0, file_at, name, 0, file_at) != 0) return false;
+    const locale_t bytes = ::newlocale(LC_ALL_MASK, "C", nullptr);  // libc has this one ready
+    const locale_t before = ::uselocale(bytes);
+    const bool is_match = ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
+    ::uselocale(before);
+    if (bytes != nullptr) ::freelocale(bytes);
+    return is_match;
 }
 
 // True only if `wide` matches every name that `narrow` matches. Only a "*" of `wide` may match the

@@ -63,3 +63,12 @@ def the_root_directory_is_no_group(lab):
 def a_second_group_in_a_configuration_is_refused(lab):
     os.mkdir('c'), lab.must('init', 'a'), lab.must('init', 'c')
     assert 'serves one group' in lab.refusal(*configure('[[group]]\npath = "a"\n[[group]]\npath = "c"\n'))
+
+
+@case
+def the_extension_matches_the_same_names_as_the_daemon_in_any_locale(lab):
+    locale.setlocale(locale.LC_CTYPE, 'C.UTF-8')  # as Python does at its start
+    create('a/é.db'), create('a/éé.db'), lab.must('init', 'a', '--pattern', '????.db', '--pattern', '?.db'), lab.cluster(ack='applied:1')
+    insert(lab.connect('a/é.db'), 1), insert(lab.connect('a/éé.db'), 1), lab.kill('b')
+    assert failure(lab.waiting('a/éé.db', timeout='50ms'), 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+    assert digests('b').keys() == {'éé.db'}
