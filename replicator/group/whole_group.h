@@ -53,6 +53,8 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
 // packer, as a promotion does. make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
 
+// True for the pack of a replica or of a fenced node. A damaged pack has no mark.
+Result<bool> is_marked_pack(const SqliteApi& api, const Layout& layout);
 // Compares the files of this machine with its pack, while both may change. `only`: as above.
 struct FilesCompared {
     std::vector<std::string> names;
