@@ -13,6 +13,7 @@ namespace {
 
 constexpr Nanos kBetweenRemovalPolls = 5ms;
 constexpr Nanos kBetweenComparisons = 50ms;
+constexpr int kReplacementsMax = 8;
 constexpr Nanos kDaemonFollowsWithin = 3s;
 constexpr Nanos kPackerHangsAfter = 30s;
 constexpr size_t kQuestionsAtOnce = ControlGroup::kAnswers / 8;  // the rest is for commits
@@ -106,11 +107,10 @@ Result<StampedFiles> list_stamped(const Layout& layout, const std::string& only)
     }
 }
 
-// Adds to `late`. Returns the identities of the files that have left their names without an answer.
-std::set<int64_t> await_answers(const Layout& layout, const Control& control,
-                                const StampedFiles& files, Instant began,
-                                std::map<std::string, std::string>& late) {
-    std::set<int64_t> left;
+// Adds to `late`. Returns the files that have left their names without an answer.
+StampedFiles await_answers(const Layout& layout, const Control& control, const StampedFiles& files,
+                           Instant began, std::map<std::string, std::string>& late) {
+    StampedFiles left;
     WakePipe pipe;
     for (size_t first = 0; first < files.size(); first += kQuestionsAtOnce) {
         const auto some = std::span(files).subspan(
@@ -122,7 +122,7 @@ std::set<int64_t> await_answers(const Layout& layout, const Control& control,
             const auto& [name, stamp] = some[i];
             const Result<bool> packed =
                 await_answer(layout, control, name, stamp.inode, questions[i], began);
-            if (packed && !*packed) left.insert(stamp.identity());
+            if (packed && !*packed) left.push_back(some[i]);
             if (!packed && !follows_pack(layout, name)) late[name] = packed.error().message;
         }
     }
@@ -196,13 +196,24 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
         return late;
     }
     const Instant began = boot_now();
-    // A renamed file is asked for again. Later files are not, or their programs could prolong this.
-    for (StampedFiles files = TANIST_TRY(list_stamped(layout, only)); !files.empty();) {
-        const std::set<int64_t> left = await_answers(layout, *control, files, began, late);
-        if (left.empty()) break;
+    // A renamed file is asked for again, and so is a file that has taken its name. Other files are
+    // not, or their programs could prolong this.
+    StampedFiles files = TANIST_TRY(list_stamped(layout, only));
+    for (int rounds = 1; !files.empty(); ++rounds) {
+        std::set<int64_t> identities;
+        NameSet names;
+        for (const auto& [name, stamp] : await_answers(layout, *control, files, began, late)) {
+            identities.insert(stamp.identity());
+            if (rounds < kReplacementsMax)
+                names.insert(name);
+            else if (path_exists(layout.path_of(name)))
+                late[name] = "it is replaced again and again";
+        }
+        if (identities.empty()) break;
         files = TANIST_TRY(list_stamped(layout, only));
-        std::erase_if(files,
-                      [&](const auto& one) { return !left.contains(one.second.identity()); });
+        std::erase_if(files, [&](const auto& one) {
+            return !identities.contains(one.second.identity()) && !names.contains(one.first);
+        });
     }
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     std::vector<std::string> packed = TANIST_TRY(pack->names());

@@ -1,0 +1,22 @@
+"""A group's backup, its restore and its saved copies, beside files that are replaced or left over."""
+import shutil
+
+from groups import *
+
+RESTORES = '--archive', 'archive', '--restore-if-missing', 'true'
+
+
+def archive(lab):
+    lab.cluster('a', archive=lab.folder + '/archive', archive_every='20ms'), lab.wait_archived('a'), lab.stop('a')
+
+
+@case
+def a_backup_waits_for_a_database_that_is_replaced_meanwhile(lab):
+    create('a/x.db', 1, megabytes=3)
+    with lab.failing_disk(OWN_READS_HANG='hang'):
+        lab.cluster('a')
+    os.symlink('a/*.db', 'hang'), run('a/x.db', 'INSERT INTO t VALUES(2)'), eventually(lambda: os.path.exists('hang.seen'))
+    backup = lab.spawn([lab.build + '/tanist', 'backup', 'a', 'copy'], 'backup.log')
+    eventually(lambda: any(os.path.realpath(fd).endswith('/requests') for fd in glob.glob(f'/proc/{backup.pid}/fd/*')))
+    run('a/x.db', "VACUUM INTO 'compact'"), os.rename('compact', 'a/x.db')
+    assert backup.wait(PATIENCE) == 3  # the daemon cannot read the new file either
