@@ -20,3 +20,10 @@ def a_backup_waits_for_a_database_that_is_replaced_meanwhile(lab):
     eventually(lambda: any(os.path.realpath(fd).endswith('/requests') for fd in glob.glob(f'/proc/{backup.pid}/fd/*')))
     run('a/x.db', "VACUUM INTO 'compact'"), os.rename('compact', 'a/x.db')
     assert backup.wait(PATIENCE) == 3  # the daemon cannot read the new file either
+
+
+@case
+def restore_if_missing_empties_no_pack_that_a_primary_has_left(lab):
+    create('a/x.db', 1), archive(lab), subprocess.run('rm -r a/* a/.group-tanist', shell=True, check=True)
+    assert 'move it away for a restore' in lab.refusal('--db', 'a/', *RESTORES)
+    os.rename('a/.group', 'old'), lab.daemon('a/', *RESTORES), shows('a/x.db', 1)
