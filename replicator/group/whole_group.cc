@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "replicator/base/text/printable.h"
+#include "replicator/config/node_file.h"
 #include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/pack_job.h"
@@ -310,6 +311,12 @@ Status refuse_databases(const Layout& layout, const std::optional<Patterns>& con
     std::erase_if(
         names, [&](const std::string& name) { return is_missing_or_empty(layout.path_of(name)); });
     if (names.empty()) return ok_status();
+    if (const Result<NodeFile> node = read_node_file(layout.node());
+        node && node->role == Role::primary) {
+        return refused(layout.root() + " holds " + names.front() +
+                       "; to restore the group, move its databases away and start again; to go on "
+                       "with only these files, run tanist init");
+    }
     return refused(layout.root() + " holds " + names.front() +
                    "; choose an empty directory, make it a primary with tanist "
                    "init, or a replica with --replace");

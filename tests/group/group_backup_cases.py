@@ -27,3 +27,11 @@ def restore_if_missing_empties_no_pack_that_a_primary_has_left(lab):
     create('a/x.db', 1), archive(lab), subprocess.run('rm -r a/* a/.group-tanist', shell=True, check=True)
     assert 'move it away for a restore' in lab.refusal('--db', 'a/', *RESTORES)
     os.rename('a/.group', 'old'), lab.daemon('a/', *RESTORES), shows('a/x.db', 1)
+
+
+@case
+def a_restore_that_meets_a_database_names_the_way_to_all_of_them(lab):
+    os.makedirs('a/s'), create('a/s/x.db', 1), create('a/y.db', 2), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db')
+    archive(lab), os.rename('a/s', 's'), shutil.rmtree('a'), os.mkdir('a'), os.rename('s', 'a/s')  # only that disk is left
+    assert 'move its databases away' in lab.refusal('--db', 'a/', *RESTORES)
+    os.rename('a/s/x.db', 'kept'), lab.daemon('a/', *RESTORES), shows('a/s/x.db', 1), shows('a/y.db', 2)
