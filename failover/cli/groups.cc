@@ -242,8 +242,8 @@ Result<Json> read_saved_databases(const Options& options) {
     for (const std::string& path : paths) {
         const std::string file = base_name(path);
         const std::string flat = file.substr(file.find('-') + 1);
-        // A name may have a % of its own, so only the group's directories get their slashes back.
-        std::string name = flat;
+        // A directory may have a % of its own, which only the group's patterns can tell.
+        std::string name = name_of_copy(path);
         for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {
             const std::string inside = std::string(flat).replace(0, directory.size(), directory);
             if (is_copy_of(path, inside)) name = inside;

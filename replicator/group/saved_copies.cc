@@ -178,6 +178,16 @@ bool is_copy_of(const std::string& path, const std::string& name) {
     return file == undated_name(name) || file == "-" + flat_name(name);
 }
 
+// A % in the name of a directory comes back as a slash.
+std::string name_of_copy(const std::string& path) {
+    const std::string file = base_name(path);
+    const size_t dash = file.find('-'), dot = file.find('.');
+    std::string name = file.substr(dash + 1);
+    const size_t length = dot < dash ? std::strtoul(&file[dot + 1], nullptr, 10) : 0;
+    std::replace(name.begin(), name.begin() + std::min(length, name.size()), '%', '/');
+    return name;
+}
+
 // A file that is replaced all the time must not fill the disk. So if the copies take more than is
 // free, only the oldest and the newest of each name stay.
 Status delete_removed(const Layout& layout, Nanos keep) {

@@ -28,6 +28,8 @@ void report_former_file(const Layout& layout,
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
 Result<std::string> dated_path(const std::string& folder, const std::string& name);
 bool is_copy_of(const std::string& path, const std::string& name);  // for such a path
+// The name in such a path. Of an earlier version's copy, it has % for each slash.
+std::string name_of_copy(const std::string& path);
 // Deletes the copies in Layout::removed() that are older than `keep`. Returns the last failure.
 Status delete_removed(const Layout& layout, Nanos keep);
 // Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.

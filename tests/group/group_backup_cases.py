@@ -35,3 +35,11 @@ def a_restore_that_meets_a_database_names_the_way_to_all_of_them(lab):
     archive(lab), os.rename('a/s', 's'), shutil.rmtree('a'), os.mkdir('a'), os.rename('s', 'a/s')  # only that disk is left
     assert 'move its databases away' in lab.refusal('--db', 'a/', *RESTORES)
     os.rename('a/s/x.db', 'kept'), lab.daemon('a/', *RESTORES), shows('a/s/x.db', 1), shows('a/y.db', 2)
+
+
+@case
+def a_diverged_database_keeps_its_name_if_its_pattern_was_discarded(lab):
+    os.makedirs('a/s'), create('a/s/x.db', 1), lab.must('init', 'a', '--pattern', '*.db'), lab.cluster(), lab.kill('b'), lab.stop('a')
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db'), lab.start('a'), lab.must('backup', 'a', 'packed'), lab.kill('a')
+    lab.start('b'), lab.fail_over(), lab.start('a'), lab.streams('b')
+    assert (names := [one['name'] for one in lab.must('diverged', 'list', 'a')['diverged']]) == ['s/x.db'], names
