@@ -108,3 +108,13 @@ def a_hold_without_a_daemon_warns_if_a_database_still_gets_a_commit(lab):
     with lab.write_lock('b/x.db'):
         lab.waiting('a/x.db').execute('DELETE FROM t'), insert(lab.waiting('a/y.db', 'applied:1'), 1), lab.stop('b')
     assert 'copy the files' in lab.must('hold', 'b')['warning']
+
+
+@case
+def a_delayed_replica_saves_a_file_that_is_behind_from_its_pack(lab):
+    create('a/x.db', 1), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['problems']), lab.stop('b'), lab.start('b', '--apply-delay', '1h')
+        lab.waiting('a/x.db').execute('DELETE FROM t'), eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b'))
+    shows('b/x.db')
+    assert [1, 2] in removed('b')

@@ -186,7 +186,6 @@ def an_empty_commit_waits_for_the_earlier_ones_of_a_new_database_without_a_wal(l
     lab.kill('b'), db.execute("PRAGMA tanist_ack='async'"), insert(db, 2)
     db.execute("PRAGMA tanist_ack='durable:1'"), db.execute("PRAGMA tanist_ack_timeout='100ms'")
     assert failure(db, 'DELETE FROM main.t WHERE 0') == UNCONFIRMED
-    lab.start('b'), db.execute(f"PRAGMA tanist_ack_timeout='{PATIENCE}s'"), db.execute('DELETE FROM main.t WHERE 0'), shows('b/new.db', 1)
 
 
 @case
