@@ -98,6 +98,28 @@ Status save_from_file(const SqliteApi& api, const Layout& layout, const std::str
     }
 }
 
+// Saves the files that are not among `saved`, or differ from the pack. An error: a database has no
+// copy at all. Requires: this process has no connection to the files.
+Status save_other_files(const SqliteApi& api, const Layout& layout, uint64_t new_bytes,
+                        NameSet& saved) {
+    const Result<FilesCompared> compared = compare_files(api, layout, "");
+    std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    std::erase_if(names, [&](const std::string& name) {
+        return is_missing_or_empty(layout.path_of(name)) ||
+               (saved.contains(name) && compared && !compared->differing.contains(name));
+    });
+    Status all = ok_status();
+    for (const std::string& name : names) {
+        const Result<FileStat> file = stat_path(layout.path_of(name));
+        Status one = file ? check_room_for_copy(layout, file->bytes, new_bytes) : file.error();
+        if (one) one = save_from_file(api, layout, name);
+        if (one) saved.insert(name);
+        if (!saved.contains(name))
+            all = std::move(one).error().in("the copies in " + layout.removed() + " lack " + name);
+    }
+    return all;
+}
+
 // An idle connection with a rollback journal holds no lock. It keeps its cache if the primary's
 // header happens to equal the one that it knows, as after a seed from a copy.
 // Requires: this process has no connection to the file.
@@ -213,37 +235,22 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.to_net.put(receiver_event::SyncFailed{sync_number_, error.message});
 }
 
-// Copies each database to Layout::removed(). Which ones the sync changes is not known yet. The loss
-// or damage of the pack may be the cause of the sync, and then the files are the last good state.
+// Copies each database to Layout::removed(). Which ones the sync changes is not known yet. The pack
+// may be lost or damaged, and a file may be behind. So if the two differ, both are saved.
 Result<std::string> ApplyLoop::copy_group() {
-    const Layout& layout = shared_.layout;
-    const auto check_room = [&](uint64_t bytes) {
-        return check_room_for_copy(layout, bytes, sink_->progress().bytes_total);
-    };
+    const uint64_t new_bytes = sink_->progress().bytes_total;
     NameSet saved;
-    const bool trusts_pack = unpacker_ != nullptr;
-    if (trusts_pack) {
+    if (applier_) {
         const PageReader pack = TANIST_TRY(PageReader::open(applier_->handle()));
-        TANIST_TRY(check_room(bytes_of(pack)));
-        if (save_from_pack(shared_.api, layout, saved)) return layout.removed();
+        TANIST_TRY(check_room_for_copy(shared_.layout, bytes_of(pack), new_bytes));
+        // After a failure, the files serve.
+        static_cast<void>(save_from_pack(shared_.api, shared_.layout, saved));
     }
-    std::vector<std::string> names = TANIST_TRY(list_files(layout));
-    std::erase_if(names, [&](const std::string& name) { return saved.contains(name); });
-    uint64_t bytes = 0;
-    for (const std::string& name : names) {
-        if (const Result<FileStat> file = stat_path(layout.path_of(name))) bytes += file->bytes;
-    }
-    if (bytes == 0 && !trusts_pack) return std::string();
-    TANIST_TRY(check_room(bytes));
-    unpacker_.reset();  // the close of a view would drop its locks
-    Status all = ok_status();
-    for (const std::string& name : names) {
-        if (Status one = save_from_file(shared_.api, layout, name); !one)
-            all = std::move(one).error().in("the copies in " + layout.removed() + " lack " + name);
-    }
-    if (trusts_pack) open_files();
-    TANIST_TRY(all);
-    return layout.removed();
+    const bool had_unpacker = std::exchange(unpacker_, nullptr) != nullptr;
+    const Status completed = save_other_files(shared_.api, shared_.layout, new_bytes, saved);
+    if (had_unpacker) open_files();
+    TANIST_TRY(completed);
+    return saved.empty() ? "" : shared_.layout.removed();
 }
 
 // Returns the copy's path. "": no state is worth a copy.

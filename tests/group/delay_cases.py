@@ -82,10 +82,10 @@ def lose_pack():
     [os.remove(path) for path in glob.glob('b/.group') + glob.glob('b/.group-[ws]*')]
 
 
-def damage_pack():
+def damage_pack(change=lambda old: old[:len(old) // 8192 * 4096] + b'\xff' * 65536):
     with open('b/.group', 'r+b') as pack:
         before = os.fstat(pack.fileno())
-        pack.seek(before.st_size // 8192 * 4096), pack.write(b'\xff' * 65536)
+        os.pwrite(pack.fileno(), change(pack.read()), 0)
     os.utime('b/.group', ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
@@ -110,11 +110,21 @@ def a_hold_without_a_daemon_warns_if_a_database_still_gets_a_commit(lab):
     assert 'copy the files' in lab.must('hold', 'b')['warning']
 
 
+for name, harm in {'': lambda: None, '_although_its_log_is_lost': lambda: shutil.rmtree('b/.group-tanist/log')}.items():
+    def test(lab, harm=harm):
+        create('a/x.db', 1), lab.cluster()
+        with lab.write_lock('b/x.db'):
+            insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['problems']), lab.stop('b'), harm()
+            run('a/x.db', 'DELETE FROM t'), lab.start('b', '--apply-delay', '1h'), eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b'))
+        shows('b/x.db')
+        assert [1, 2] in removed('b')
+    test.__name__ = 'a_delayed_replica_saves_a_file_that_is_behind_from_its_pack' + name
+    case(test)
+
+
 @case
-def a_delayed_replica_saves_a_file_that_is_behind_from_its_pack(lab):
-    create('a/x.db', 1), lab.cluster()
-    with lab.write_lock('b/x.db'):
-        insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['problems']), lab.stop('b'), lab.start('b', '--apply-delay', '1h')
-        lab.waiting('a/x.db').execute('DELETE FROM t'), eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b'))
-    shows('b/x.db')
-    assert [1, 2] in removed('b')
+def a_delayed_replica_saves_its_file_if_the_pack_has_unnoticed_damage(lab):
+    create('a/x.db', "'precious'"), lab.cluster(), lab.stop('b'), damage_pack(lambda old: old.replace(b'precious', b'xxxxxxxx'))
+    lab.start('b', '--apply-delay', '1h'), lab.waiting('a/x.db').execute('DELETE FROM t')
+    eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b')), shows('b/x.db')
+    assert ['precious'] in removed('b')
