@@ -322,15 +322,17 @@ Status refuse_databases(const Layout& layout, const std::optional<Patterns>& con
                    "init, or a replica with --replace");
 }
 
-Status refuse_pack_without_files(const SqliteApi& api, const Layout& layout) {
+Status refuse_pack_with_missing_file(const SqliteApi& api, const Layout& layout) {
     if (is_missing_or_empty(layout.db)) return ok_status();
     const std::vector<std::string> names = TANIST_TRY(replicated_names(api, layout));
-    const auto is_gone = [&](const std::string& name) {
-        return is_missing_or_empty(layout.path_of(name));
-    };
-    if (names.empty() || !std::ranges::all_of(names, is_gone)) return ok_status();
-    return refused(layout.db +
-                   " is left from a primary whose databases are gone; move it away for a restore");
+    for (const std::string& name : names) {
+        if (!is_missing_or_empty(layout.path_of(name))) continue;
+        return refused(layout.db + " is left from a primary, and " + name +
+                       " is missing; to get the pack's state, run `tanist backup " +
+                       layout.argument() +
+                       " NEW`; for a restore, move the pack and all databases away");
+    }
+    return ok_status();
 }
 
 Status write_patterns_of_copy(const Patterns& patterns, const std::string& directory) {

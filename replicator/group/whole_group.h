@@ -38,9 +38,8 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
 // refused: the directory has a database that a replica or a restore would displace.
 Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured = {});
 
-// refused: the pack has databases, and none of their files is there. A new primary would delete
-// them.
-Status refuse_pack_without_files(const SqliteApi& api, const Layout& layout);
+// refused: the pack has a database whose file is missing. A new primary would delete it.
+Status refuse_pack_with_missing_file(const SqliteApi& api, const Layout& layout);
 // Call before a new cluster makes the files the truth. A replica's pack may have commits that its
 // files lack. If all databases of that pack are missing, extracts them. refused: a database differs
 // from the pack.

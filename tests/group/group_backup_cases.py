@@ -25,7 +25,7 @@ def a_backup_waits_for_a_database_that_is_replaced_meanwhile(lab):
 @case
 def restore_if_missing_empties_no_pack_that_a_primary_has_left(lab):
     create('a/x.db', 1), archive(lab), subprocess.run('rm -r a/* a/.group-tanist', shell=True, check=True)
-    assert 'move it away for a restore' in lab.refusal('--db', 'a/', *RESTORES)
+    assert 'x.db is missing' in lab.refusal('--db', 'a/', *RESTORES)
     os.rename('a/.group', 'old'), lab.daemon('a/', *RESTORES), shows('a/x.db', 1)
 
 
@@ -43,3 +43,11 @@ def a_diverged_database_keeps_its_name_if_its_pattern_was_discarded(lab):
     lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db'), lab.start('a'), lab.must('backup', 'a', 'packed'), lab.kill('a')
     lab.start('b'), lab.fail_over(), lab.start('a'), lab.streams('b')
     assert (names := [one['name'] for one in lab.must('diverged', 'list', 'a')['diverged']]) == ['s/x.db'], names
+
+
+@case
+def restore_if_missing_deletes_no_database_from_a_pack_whose_other_files_are_left(lab):
+    create('a/x.db', 1), create('a/y.db', 2), archive(lab), shutil.rmtree('a/.group-tanist'), os.remove('a/y.db')
+    assert 'y.db is missing' in lab.refusal('--db', 'a/', *RESTORES)
+    lab.tanist('backup', 'a', 'out')
+    assert values('out/y.db') == [2]

@@ -78,7 +78,7 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
                 layout.argument());
         }
         if (layout.is_group() && node.role == Role::unknown)
-            TANIST_TRY(refuse_pack_without_files(linked_sqlite(), layout));
+            TANIST_TRY(refuse_pack_with_missing_file(linked_sqlite(), layout));
         TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
             return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
                                      : ok_status();
