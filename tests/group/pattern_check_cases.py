@@ -72,3 +72,10 @@ def the_extension_matches_the_same_names_as_the_daemon_in_any_locale(lab):
     insert(lab.connect('a/é.db'), 1), insert(lab.connect('a/éé.db'), 1), lab.kill('b')
     assert failure(lab.waiting('a/éé.db', timeout='50ms'), 'INSERT INTO t VALUES(2)') == UNCONFIRMED
     assert digests('b').keys() == {'éé.db'}
+
+
+@case
+def an_empty_mount_point_with_any_mode_prevents_no_switchover(lab):
+    os.mkdir('a/eu'), create('a/eu/y.db', 1), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.cluster(), lab.stop('a')
+    os.rename('a/eu', 'disk'), os.mkdir('a/eu'), os.chmod('a/eu', 0o777), lab.start('a'), eventually(lambda: lab.problems('a')), lab.streams('a')
+    lab.must('switchover', 'a', '--to', 'b'), shows('b/eu/y.db', 1)

@@ -157,13 +157,12 @@ Status Packer::refuse_unpacked_commits() {
     for (const std::string& directory : watch_.patterns().directories()) {
         const Status packed = check_directory(directory);
         if (packed) continue;
-        std::vector<std::string> names;
-        const Status listed = watch_.list(directory, "", names);
-        if (!names.empty()) return refusal(names.front(), packed.error());
-        // A directory that the daemon does not list may have databases, too.
-        if (!listed && path_exists(layout_.path_of(directory)) &&
-            !check_group_directory(directory_of(layout_.path_of(directory) + kAcceptFile)))
-            return refusal(directory, listed.error());
+        // The watch would refuse a link or a wrong mode, although programs write there.
+        const auto files = list_without_directories(layout_.path_of(directory));
+        for (const std::string& file : files ? *files : std::vector<std::string>()) {
+            if (watch_.patterns().match(directory + file))
+                return refusal(directory + file, packed.error());
+        }
     }
     for (const auto& [name, work] : work_) {
         if (work.failing_since.ns == 0 || ledger_.get(name).tag == 0 || behind_.contains(name))
