@@ -593,3 +593,8 @@ def a_switchover_of_the_new_group_waits_for_a_move_and_stops_no_writer(lab):
     mover.send_signal(signal.SIGCONT)
     assert mover.wait() == 0
     lab.must('switchover', 'c', '--to', 'd')
+
+
+@case
+def a_move_leaves_the_new_file_without_a_wal_or_its_index(lab):
+    two_groups(lab), lab.must('move', 'a/x.db', '--to', 'c'), eventually(lambda: glob.glob('c/x.db*') == ['c/x.db'])

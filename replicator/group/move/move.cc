@@ -412,12 +412,11 @@ Status Move::catch_up_and_hold() {
 }
 
 // A last close keeps all programs out. So the WAL is written back before it, and an open descriptor
-// delays the freeing of its pages. `target` has opened the file by another name, so it closes
-// first.
+// delays the freeing of its pages.
 void Move::close_target() {
     const Result<File> wal = File::open_unchecked(to.path + "-wal", File::Mode::read);
+    target.reset();  // it knows the file by its former name, so it writes no WAL back
     const auto last = SqliteHandle::open(api, to.path, {});
-    target.reset();
     if (!last) return;
     static_cast<void>(write_back_safely(api, **last));  // after a failure, the close tries again
     (*last)->leave_no_wal();
