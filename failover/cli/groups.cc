@@ -120,7 +120,9 @@ Status set_up_group(const Layout& layout, const Options& options) {
     const Patterns wanted = TANIST_TRY(Patterns::of(patterns));
     TANIST_TRY(check_group_directory(layout.root()));
     TANIST_TRY(check_directories_of(layout, wanted));
-    for (std::string directory : wanted.directories()) {
+    const Result<Patterns> before = Patterns::read(layout);
+    const Patterns added = before ? wanted.without(before->as_set()) : wanted;
+    for (std::string directory : added.directories()) {
         directory = layout.path_of(directory);
         directory.pop_back();
         if (path_exists(directory)) TANIST_TRY(check_group_directory(directory));

@@ -79,3 +79,9 @@ def an_empty_mount_point_with_any_mode_prevents_no_switchover(lab):
     os.mkdir('a/eu'), create('a/eu/y.db', 1), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.cluster(), lab.stop('a')
     os.rename('a/eu', 'disk'), os.mkdir('a/eu'), os.chmod('a/eu', 0o777), lab.start('a'), eventually(lambda: lab.problems('a')), lab.streams('a')
     lab.must('switchover', 'a', '--to', 'b'), shows('b/eu/y.db', 1)
+
+
+@case
+def a_repeated_init_passes_although_a_directory_has_become_a_link(lab):
+    init = lambda: lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db')
+    init(), os.mkdir('big'), shutil.rmtree('a/eu', ignore_errors=True), os.symlink('../big', 'a/eu'), init()
