@@ -357,7 +357,7 @@ Status Applier::maintain(bool briefly) {
     return checkpoint_if_longer_than(kCheckpointFrames / (briefly ? 5 : 1));
 }
 
-// The steps of a write-back would pass for readers that move on.
+// Each step of a write-back raises nBackfill, which RestartWait would take for a reason to wait.
 bool Applier::waits_for_readers(Nanos longest) {
     if (intent_.fsync_failed() || is_writing_back_) return false;
     return writer_.waits_for_readers(restart_wait_, longest,

@@ -283,7 +283,7 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
     }
     const Result<Patterns> present = patterns_of_primary(api, layout);
     if (!present) return ok_status();  // the engine meets the same error, and reports it
-    // A correction of the configuration would not take a pattern back.
+    // A stored pattern stays after the configuration is corrected, so this check comes first.
     TANIST_TRY(check_directories_of(layout, configured.without(present->as_set())));
     const Patterns all = TANIST_TRY(present->with(configured));
     return all.write(layout);
