@@ -186,3 +186,10 @@ for name, interrupt in {
         assert values('b/x.db') == [1, 2] and lab.saved('a') == []
     test.__name__ = f'the_pack_stays_whole_if_{name}_interrupts_the_steps_of_its_write_back'
     case(test)
+
+
+@case
+def the_pack_stays_whole_if_a_power_cut_interrupts_the_steps_of_its_write_back(lab):
+    os.mkdir('b'), lab.own_machine('b'), read_pack_beside_a_huge_commit(lab, 100), lab.cut_power('b'), lab.start('b'), lab.streams('a')
+    become_equal('a', 'b'), lab.must('verify', 'a')
+    assert 'anew' not in open('b.log').read()
