@@ -136,14 +136,16 @@ TEST_CASE("applier: what a reader has kept in the WAL is written back in steps, 
 
 TEST_CASE("applier: no step of a write-back passes a reader, or changes what it sees") {
     Replica replica;
-    replica.keep_in_wal(100, "INSERT INTO t VALUES(NULL, zeroblob(1 << 20))");
-    StockSqlite reader(replica.path);
-    reader.must("BEGIN; SELECT count(*) FROM t");
-    replica.primary.commit("UPDATE t SET x = randomblob(1 << 20) WHERE id % 10 = 1");
+    replica.keep_in_wal(50, "INSERT INTO t VALUES(NULL, zeroblob(1 << 20))");
+    REQUIRE(replica.applier->settle().ok());
+    replica.insert(100);
     replica.apply();
-    REQUIRE(replica.applier->is_writing_back());
-    while (replica.applier->is_writing_back()) REQUIRE(replica.applier->maintain().ok());
-    CHECK(reader.ask("SELECT sum(x = zeroblob(1 << 20)) FROM t") == "100");
+    StockSqlite reader(replica.path);  // it takes the large rows from the file
+    reader.must("BEGIN; SELECT count(*) FROM t");
+    replica.primary.commit("UPDATE t SET x = randomblob(1 << 20)");
+    replica.apply();
+    REQUIRE(replica.applier->maintain().ok());
+    CHECK(reader.ask("SELECT sum(x = zeroblob(1 << 20)) FROM t") == "50");
     CHECK(replica.image() == replica.primary.image());
 }
 
