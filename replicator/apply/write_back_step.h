@@ -9,7 +9,7 @@
 namespace tanist {
 
 inline constexpr uint64_t kWriteBackStepBytes = 8u << 20;
-// A checkpoint of up to this much more than one step is left to SQLite.
+// SQLite does the whole checkpoint if at most this many bytes would remain after one step.
 inline constexpr uint64_t kShortCheckpointBytes = 32u << 20;
 
 // Does the first part of a passive checkpoint: copies `step_bytes` of the oldest pages, and syncs

@@ -243,7 +243,7 @@ Result<std::string> ApplyLoop::copy_group() {
     if (applier_) {
         const PageReader pack = TANIST_TRY(PageReader::open(applier_->handle()));
         TANIST_TRY(check_room_for_copy(shared_.layout, bytes_of(pack), new_bytes));
-        // After a failure, the files serve.
+        // After a failure, save_other_files() copies the remaining files.
         static_cast<void>(save_from_pack(shared_.api, shared_.layout, saved));
     }
     const bool had_unpacker = std::exchange(unpacker_, nullptr) != nullptr;

@@ -61,7 +61,7 @@ void ComparisonQueue::add(NameSet names) {
     add_from(first, names);
 }
 
-// A list that cannot be removed would begin its comparisons again and again.
+// If the list cannot be removed, it is ignored. Otherwise its comparisons would repeat for ever.
 void ComparisonQueue::take_requests() {
     const Result<NameSet> names = read_names(layout_.compare_first());
     if (!names || names->empty() || !remove_path(layout_.compare_first())) return;
