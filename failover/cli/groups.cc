@@ -50,7 +50,11 @@ std::string say_databases(const std::map<std::string, std::string>& reasons) {
 
 Result<CopyFindings> extract_copy(const GroupCopy& copy, const std::string& directory) {
     const std::string pack = directory + Layout::kPack;
-    const auto names = TANIST_TRY(extract_all(linked_sqlite(), pack, directory, copy.only));
+    const std::string unpacked = TANIST_TRY(describe_unpacked(linked_sqlite(), pack, copy.only));
+    const auto extracted = extract_all(linked_sqlite(), pack, directory, copy.only);
+    if (!extracted && !unpacked.empty())
+        return Error{extracted.error().code, extracted.error().message + "; " + unpacked};
+    const std::vector<std::string> names = TANIST_TRY(extracted);
     std::map<std::string, std::string> moved;
     for (const std::string& name : names) {
         if (is_moved_file(directory + "/" + name)) moved[name] = "another group had it by then";
@@ -73,7 +77,8 @@ Result<CopyFindings> extract_copy(const GroupCopy& copy, const std::string& dire
     TANIST_TRY(copy.only.empty() ? rename_path(directory, copy.out)
                                  : rename_to_new(directory + "/" + copy.only, copy.out));
     TANIST_TRY(sync_directory(directory_of(copy.out)));
-    if (damaged.empty()) return CopyFindings{say_databases(unchecked), say_databases(moved)};
+    if (damaged.empty())
+        return CopyFindings{say_databases(unchecked), say_databases(moved), unpacked};
     return corrupt(copy.out + " was written, but integrity_check fails for:" + damaged);
 }
 

@@ -33,6 +33,7 @@ struct GroupCopy {
 struct CopyFindings {
     std::string unchecked;  // which databases could not be checked, and why; "": none
     std::string moved;      // which ones are empty, because they had been moved; "": none
+    std::string unpacked;   // see describe_unpacked()
 };
 // `write_pack` makes a pack at the given path. `out` gets all its databases, also damaged ones,
 // or does not appear.

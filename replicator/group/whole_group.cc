@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "replicator/base/text/printable.h"
+#include "replicator/base/text/utc_time.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
@@ -399,9 +400,30 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
     return names;
 }
 
+Result<std::string> describe_unpacked(const SqliteApi& api, const std::string& pack,
+                                      const std::string& only) {
+    const auto opened = TANIST_TRY(Pack::open_to_read(api, pack));
+    const UnpackedChanges list = TANIST_TRY(opened->unpacked());
+    std::string names;
+    int64_t since_ns = INT64_MAX;
+    for (const auto& [name, since] : list.files) {
+        if (!only.empty() && name != only && (!list.has_more || list.files.contains(only)))
+            continue;
+        names += (names.empty() ? "" : " ") + name;
+        since_ns = std::min(since_ns, since);
+    }
+    if (names.empty()) return names;
+    if (list.has_more) names += " and more";
+    return (only.empty() ? names : only) +
+           " may lack changes, which the primary had not packed since " +
+           to_string(utc_time_of(since_ns));
+}
+
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
     const Result<Patterns> patterns = patterns_in(api, pack);
     TANIST_TRY(patterns ? patterns->write(layout) : patterns.error());
+    if (const std::string late = TANIST_TRY(describe_unpacked(api, pack, "")); !late.empty())
+        note(NoteLevel::warning, "the restore may be incomplete", {{"reason", late}});
     // The files of the first try may be torn or written since. The packer saves those that differ.
     if (TANIST_TRY(is_there(layout.restoring()))) {
         TANIST_TRY(replace_file(layout.follows(), {}));

@@ -51,3 +51,78 @@ def restore_if_missing_deletes_no_database_from_a_pack_whose_other_files_are_lef
     assert 'y.db is missing' in lab.refusal('--db', 'a/', *RESTORES)
     lab.tanist('backup', 'a', 'out')
     assert values('out/y.db') == [2]
+
+
+@contextlib.contextmanager
+def unpacked(lab, *names):
+    """Each of these databases has the row 2, which the daemon cannot read. a/y.db commits later."""
+    with contextlib.ExitStack() as programs:
+        for name in names:
+            programs.enter_context(stock('a/' + name)).executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(2)')
+        eventually(lambda: lab.databases('a')['with_problem'] == len(names))
+        run('a/y.db', 'INSERT INTO t VALUES(2)'), shows('b/y.db', 1, 2)
+        yield
+
+
+def archived_pair(lab):
+    create('a/x.db', 1), create('a/y.db', 1), lab.cluster(archive=lab.folder + '/archive', archive_every='20ms')
+
+
+def remarks(lab, *words):
+    return ' '.join(lab.must('restore', 'archive', *words)['remarks'])
+
+
+@case
+def a_restore_to_a_time_names_the_database_whose_commits_were_not_packed_then(lab):
+    archived_pair(lab)
+    with unpacked(lab, 'x.db'):
+        lab.wait_archived('a'), (then := lab.must('restore', 'archive', '--dry-run')['time'])
+    shows('b/x.db', 1, 2), lab.wait_archived('a')
+    assert 'x.db may lack changes' in remarks(lab, 'all', '--to-time', then) and values('all/x.db') == [1]
+    assert 'x.db may lack changes' in remarks(lab, 'x', '--to-time', then, '--database', 'x.db')
+    assert 'may lack' not in remarks(lab, 'y', '--to-time', then, '--database', 'y.db') + remarks(lab, 'later')
+
+
+@case
+def a_backup_of_a_replica_names_the_database_whose_commits_are_not_packed(lab):
+    archived_pair(lab)
+    with unpacked(lab, 'x.db'):
+        assert all('x.db may lack changes' in lab.must('backup', source, out)['warning'] for source, out in [('b', 'all'), ('b/x.db', 'x')])
+        assert lab.must('backup', 'b/y.db', 'y')['warning'] == ''
+    shows('b/x.db', 1, 2)
+    assert lab.must('backup', 'b', 'later')['warning'] == ''
+
+
+@case
+def a_restart_keeps_the_time_since_which_a_database_is_not_packed(lab):
+    archived_pair(lab)
+    with unpacked(lab, 'x.db'):
+        (before := lab.must('backup', 'b', 'first')['warning']), lab.kill('a'), lab.start('a')
+        run('a/y.db', 'INSERT INTO t VALUES(3)'), shows('b/y.db', 1, 2, 3)
+        assert 'x.db may lack' in before and lab.must('backup', 'b', 'second')['warning'] == before
+
+
+@case
+def a_promoted_replica_forgets_what_its_former_primary_had_not_packed(lab):
+    archived_pair(lab)
+    with unpacked(lab, 'x.db'):
+        lab.fail_over(), lab.streams('b', 0)
+        assert 'may lack' not in lab.must('backup', 'b', 'all')['warning']
+
+
+@case
+def a_backup_doubts_each_database_if_more_are_not_packed_than_the_pack_lists(lab):
+    names = [f'{n}.db' for n in range(70)]
+    [create('a/' + name, 1) for name in names], archived_pair(lab)
+    with unpacked(lab, *names):
+        assert 'and more may lack' in lab.must('backup', 'b', 'all')['warning']
+        assert all('may lack' in lab.must('backup', 'b/' + name, name)['warning'] for name in names[-7:])
+
+
+@case
+def restore_if_missing_logs_the_database_whose_commits_were_not_packed(lab):
+    archived_pair(lab)
+    with unpacked(lab, 'x.db'):
+        lab.wait_archived('a'), lab.kill('a', 'b')
+    shutil.rmtree('a'), shutil.rmtree('b'), os.mkdir('a'), lab.daemon('a/', *RESTORES), shows('a/x.db', 1)
+    assert 'x.db may lack changes' in open('a/.log').read()

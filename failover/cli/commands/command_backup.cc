@@ -119,14 +119,22 @@ std::string why_copy_is_old(const Layout& node, const std::optional<GroupFile>& 
     return move.empty() ? "" : "the copy may be old, because " + move;
 }
 
+void add_clause(std::string& warning, const std::string& clause) {
+    warning += (warning.empty() || clause.empty() ? "" : "; also, ") + clause;
+}
+
 std::string warning_of(const Layout& layout) {
     const ActingAsOwner owner(layout.db);
     const std::optional<GroupFile> file = find_group(layout);
     const Layout& node = file ? file->group : layout;
     const Json status = status_document(node);
-    const std::string differs = why_differs(node, status, file ? file->name : "");
-    const std::string old = why_copy_is_old(node, file, status);
-    return differs + (differs.empty() || old.empty() ? "" : "; also, ") + old;
+    std::string warning = why_differs(node, status, file ? file->name : "");
+    add_clause(warning, why_copy_is_old(node, file, status));
+    if (file && path_exists(node.follows())) {
+        const Result<std::string> late = describe_unpacked(linked_sqlite(), node.db, file->name);
+        add_clause(warning, late ? *late : "the copy may be old: " + late.error().message);
+    }
+    return warning;
 }
 
 // The packer would take a second WAL for the file's state, and the replicas would go back.
@@ -165,9 +173,9 @@ Exit run_backup(const Options& options) {
     if (!current)
         return Error(current.error()).in(options.out + " was written, but is not complete");
     const std::string& unchecked = layout.is_group() ? found.unchecked : done->unchecked;
-    if (!unchecked.empty()) warning += (warning.empty() ? "" : "; also, ") + unchecked;
-    if (!found.moved.empty())
-        warning += (warning.empty() ? "" : "; also, ") + ("empty after a move: " + found.moved);
+    add_clause(warning, unchecked);
+    if (!found.moved.empty()) add_clause(warning, "empty after a move: " + found.moved);
+    add_clause(warning, found.unpacked);
     const bool checked = !options.no_check && unchecked.empty();
     const std::string position = done->position ? to_string(*done->position) : "";
     return print_done({{"database", layout.db},

@@ -279,6 +279,7 @@ Exit run_restore(const Options& options) {
             "That database began as a copy of " + original->origin.database +
             ". Unless it has replaced that one, restore from: " + original->history.where());
     }
+    if (!found.unpacked.empty()) plan->remarks.push_back(found.unpacked + ".");
     if (!found.moved.empty()) plan->remarks.push_back("Empty after a move: " + found.moved);
     if (!unchecked.empty()) plan->remarks.push_back("Not checked: " + unchecked);
     print_restored(options, *span, *plan, options.check && !options.dry_run && unchecked.empty());

@@ -62,6 +62,14 @@ struct PackedFile {
     int64_t changed_ns = 0;
 };
 
+// The databases whose changes had waited long for the packer, when it wrote this state of the pack.
+struct UnpackedChanges {
+    static constexpr size_t kFilesMax = 64;
+    std::map<std::string, int64_t> files;  // name, and since when it waits, in Unix nanoseconds
+    bool has_more = false;                 // the list is full
+    bool operator==(const UnpackedChanges&) const = default;
+};
+
 // The patch for a page's new image, from the `base` of Pack::read(). It is valid until fold() or a
 // write of that page. Empty: the page must be written whole.
 Bytes make_patch(const PackedFile& file, ByteView base, ByteView image);
@@ -129,6 +137,7 @@ class Pack {
     Result<std::vector<PageHash>> hash_last_changes(const PackedFile& file);
     Result<int64_t> count_changes(const std::string& name);  // of those that are kept
     Result<int64_t> last_change();
+    Result<UnpackedChanges> unpacked();  // a file leaves the list with its next publish()
     Result<uint32_t> last_stored_page(const PackedFile& file);  // staged ones count; 0: none
     struct Space {
         uint64_t unused_bytes;     // of the free pages, which a write takes first
@@ -139,6 +148,7 @@ class Pack {
     Result<std::vector<Change>> changes_after(int64_t number);
 
     Status set_patterns(const Patterns& patterns);
+    Status set_unpacked(const UnpackedChanges& list);
     // A file without a name, which nobody reads.
     Result<PackedFile> add(uint32_t page_bytes);
     // Each write needs publish() in the same transaction.

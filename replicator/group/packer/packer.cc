@@ -382,6 +382,8 @@ Status Packer::open_pack() {
     TANIST_TRY(pack_->begin_write());
     const std::vector<int64_t> untidy = TANIST_TRY(pack_->untidy());
     untidy_ = {untidy.begin(), untidy.end()};
+    unpacked_ = TANIST_TRY(pack_->unpacked());
+    if (is_writable()) TANIST_TRY(pack_->set_unpacked(unpacked_));  // drops the outdated entries
     return pack_->set_patterns(watch_.patterns());
 }
 
@@ -408,6 +410,7 @@ Status Packer::pack_what_is_due() {
         const int count = round_files_ == 0 ? kFoldsWhenIdle : 1;
         folded_ = TANIST_TRY(pack_->fold(*folded_, count, files_with_job()));
     }
+    TANIST_TRY(record_unpacked());
     TANIST_TRY(pack_->commit());
     if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt)
         long_steps_.sent(*lsn, boot_now());

@@ -194,7 +194,6 @@ class Packer {
     // packer_names.cc
     Status take_backlog();
     void prefetch_backlog();
-    void show_unpacked();
     void compare_stamps();
     void resume_comparison();
     void keep_doubts(const std::map<std::string, std::string>& new_names);
@@ -215,6 +214,9 @@ class Packer {
     bool close_former_names(const std::string& name);
     void close_renamed_connections(const std::map<std::string, FileStamp>& strangers);
     Status find_renames();
+    // packer_unpacked.cc
+    void show_unpacked();
+    Status record_unpacked();
     // packer_catch_up.cc
     Result<bool> check_readers(const std::string& name);
     bool has_settled(const std::string& name, bool is_unwritten);
@@ -309,6 +311,7 @@ class Packer {
     Instant listed_until_;  // each file that had arrived by then is known; a watch may be missing
     Instant stamps_due_;
     Instant unpacked_shown_at_;
+    UnpackedChanges unpacked_;               // as it was last written to the pack
     Instant not_before_;                     // the pack has failed
     std::optional<Instant> unmarked_since_;  // each round behind the closed gate has failed
     StepWindow long_steps_;

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "replicator/base/background_pause.h"
-#include "replicator/base/hash.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/diverged/diverged_files.h"
 #include "replicator/group/packer/packer.h"
@@ -10,14 +9,11 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
-#include "replicator/shm/group/unpacked_files.h"
 
 namespace tanist {
 namespace {
 
 constexpr Nanos kStampsEvery = 1s;
-constexpr Nanos kUnpackedCountsAfter = 250ms;  // without a long job
-constexpr Nanos kUnpackedPauseForEach = 20us;
 constexpr Nanos kComparisonLongest = 2ms;  // between two rounds
 constexpr Nanos kComparisonPauseMost = 1s;
 constexpr uint32_t kComparisonBytes = 256u << 10;
@@ -42,10 +38,6 @@ bool is_unwritten_since(const FilePlace& known, FilePlace now) {
     const bool is_same_wal =
         now.wal.salt == known.wal.salt && now.wal.max_frame == known.wal.max_frame;
     return now.stamp == known.stamp && (now.wal.max_frame == 0 || is_same_wal);
-}
-
-WalMoment end_of(const WalIndexHeader& wal) {
-    return {wal.change, wal.salt.salt1, wal.salt.salt2, wal.max_frame};
 }
 
 Error still_changes(const std::string& name) {
@@ -118,36 +110,6 @@ void Packer::prefetch_backlog() {
                            }});
     }
     lookups_.run(std::move(lookups));
-}
-
-// If thousands of files wait, most rounds leave the list as it is.
-void Packer::show_unpacked() {
-    const Instant now = boot_now();
-    if (now - unpacked_shown_at_ < kUnpackedPauseForEach * std::ssize(work_)) return;
-    unpacked_shown_at_ = now;
-    std::vector<UnpackedFile> files;
-    uint64_t all_bytes = 0;
-    for (const auto& [name, work] : work_) {
-        const bool waits = work.changed && now - work.reported_since >= kUnpackedCountsAfter;
-        if ((!work.job && !waits) || work.reported_since.ns == 0 || behind_.contains(name))
-            continue;
-        const KnownFile known = ledger_.get(name);
-        const FilePlace& seen = work.job ? work.view.place() : known.place;
-        uint64_t bytes = work.job ? work.job->unpacked_bytes(work.view) : 0;
-        // A checkpoint may have ended a WAL that the packer could not read.
-        if (!work.job && !work.waits_for_disk && ledger_.problems().contains(name)) {
-            const Result<FileStamp> file = stamp_of(layout_.path_of(name));
-            if (file && *file != seen.stamp) bytes = file->bytes;
-        }
-        files.push_back({hash64(view_of(name)), work.reported_since,
-                         work.job || known.tag != tag_of_earlier_boot(known.tag), end_of(seen.wal),
-                         bytes});
-        const WalIndexHeader wal = work.view.newest_wal().value_or(seen.wal);
-        all_bytes += at_risk_in(files.back(), {end_of(wal), wal.page_bytes}, now).bytes;
-    }
-    control_->unpacked_bytes.store(all_bytes);
-    const Status published = publish_unpacked(layout_, control_, files);
-    ledger_.set_problem(".unpacked", control_->max_lag.load() == 0 ? ok_status() : published);
 }
 
 // A directory's watch reports no write through a mapping, or through a hard link elsewhere. It does

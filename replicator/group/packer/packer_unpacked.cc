@@ -1,0 +1,89 @@
+// How the packer tells others which changes the pack lacks.
+#include <algorithm>
+
+#include "replicator/base/hash.h"
+#include "replicator/group/packer/packer.h"
+#include "replicator/os/clock.h"
+#include "replicator/shm/group/unpacked_files.h"
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kUnpackedCountsAfter = 250ms;  // without a long job
+constexpr Nanos kUnpackedPauseForEach = 20us;
+
+WalMoment end_of(const WalIndexHeader& wal) {
+    return {wal.change, wal.salt.salt1, wal.salt.salt2, wal.max_frame};
+}
+
+}  // namespace
+
+// For `max_lag` and the status of this node.
+// If thousands of files wait, most rounds leave the list as it is.
+void Packer::show_unpacked() {
+    const Instant now = boot_now();
+    if (now - unpacked_shown_at_ < kUnpackedPauseForEach * std::ssize(work_)) return;
+    unpacked_shown_at_ = now;
+    std::vector<UnpackedFile> files;
+    uint64_t all_bytes = 0;
+    for (const auto& [name, work] : work_) {
+        const bool waits = work.changed && now - work.reported_since >= kUnpackedCountsAfter;
+        if ((!work.job && !waits) || work.reported_since.ns == 0 || behind_.contains(name))
+            continue;
+        const KnownFile known = ledger_.get(name);
+        const FilePlace& seen = work.job ? work.view.place() : known.place;
+        uint64_t bytes = work.job ? work.job->unpacked_bytes(work.view) : 0;
+        // A checkpoint may have ended a WAL that the packer could not read.
+        if (!work.job && !work.waits_for_disk && ledger_.problems().contains(name)) {
+            const Result<FileStamp> file = stamp_of(layout_.path_of(name));
+            if (file && *file != seen.stamp) bytes = file->bytes;
+        }
+        files.push_back({hash64(view_of(name)), work.reported_since,
+                         work.job || known.tag != tag_of_earlier_boot(known.tag), end_of(seen.wal),
+                         bytes});
+        const WalIndexHeader wal = work.view.newest_wal().value_or(seen.wal);
+        all_bytes += at_risk_in(files.back(), {end_of(wal), wal.page_bytes}, now).bytes;
+    }
+    control_->unpacked_bytes.store(all_bytes);
+    const Status published = publish_unpacked(layout_, control_, files);
+    ledger_.set_problem(".unpacked", control_->max_lag.load() == 0 ? ok_status() : published);
+}
+
+// For a copy of the pack: other databases commit on, so its time does not show what it lacks.
+Status Packer::record_unpacked() {
+    if (!is_writable() || draining_) return ok_status();  // a successor would lack this commit
+    const Instant now = boot_now();
+    UnpackedChanges list;
+    const auto add = [&](const std::string& name, int64_t since_unix_ns) {
+        if (list.files.size() < UnpackedChanges::kFilesMax)
+            list.files.emplace(name, since_unix_ns);
+        else if (!list.files.contains(name))
+            list.has_more = true;
+    };
+    const auto waits = [&](const std::string& name, const Work& work) {
+        return (work.changed || work.job) && work.pending_since.ns != 0 && !behind_.contains(name);
+    };
+    const auto still_waits = [&](const std::string& name) {
+        const auto work = work_.find(name);
+        if (work == work_.end())
+            return !backlog_.empty();  // the first scan may not have reached it
+        return waits(name, work->second) && work->second.committed_at < round_at_;
+    };
+    for (const auto& [name, since] : unpacked_.files) {
+        if (still_waits(name)) add(name, since);
+    }
+    const auto add_if_late = [&](const std::string& name, const Work& work) {
+        const Nanos waited = now - work.pending_since;
+        if (waited >= kReportAfter && waits(name, work) && check_name(name))
+            add(name, unix_now_ns() - waited.count());
+    };
+    for (const auto& [name, work] : active_) add_if_late(*name, *work);
+    for (auto one = resting_changes_.begin(); one != resting_changes_.end() && !list.has_more;
+         ++one)
+        add_if_late(*one->second, work_.at(*one->second));
+    if (list == unpacked_) return ok_status();
+    unpacked_ = std::move(list);
+    return pack_->set_unpacked(unpacked_);
+}
+
+}  // namespace tanist
