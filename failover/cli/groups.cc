@@ -115,7 +115,9 @@ Status tell_daemon(const Layout& layout, const FilesCompared& files) {
     TANIST_TRY(write_names(layout.compare_first(), asked));
     const Instant give_up = boot_now() + kVerdictPatience;
     while (!TANIST_TRY(disputed()).empty() && boot_now() < give_up) pause_for(20ms);
-    return ok_status();
+    if (TANIST_TRY(disputed()).empty() || !path_exists(layout.compare_first())) return ok_status();
+    return refused("the daemon has not taken " + layout.compare_first() +
+                   "; see that it runs, and that it may read and remove that file");
 }
 
 }  // namespace

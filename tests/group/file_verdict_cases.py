@@ -83,3 +83,11 @@ def doctor_does_not_fail_for_a_file_that_was_removed_while_no_daemon_runs(lab):
 def doctor_fails_for_a_link_that_the_group_does_not_replicate(lab):
     create('a/x.db'), create('far.db'), os.symlink('../far.db', 'a/link.db'), lab.cluster()
     assert (said := lab.tanist('doctor', 'a/link.db'))['fail'] and 'leads by a link' in str(said)
+
+
+@case
+def verify_warns_if_the_daemon_does_not_take_its_result(lab):
+    damage(lab, 'b')
+    with lab.hanging_thread('b', 'apply'):
+        done = subprocess.run([lab.build + '/tanist', 'verify', 'b'], capture_output=True, text=True, preexec_fn=lambda: enter_machine('b') if 'b' in lab.disks else None)
+    assert 'the status may not show this result' in done.stderr, done

@@ -71,9 +71,11 @@ void ComparisonQueue::take_requests() {
         return names->contains(turn.name) && compared.emplace(turn.name, turn.pages).second;
     });
     for (const std::string& name : *names) {
-        if (check_name(name))
-            turns_.emplace(Instant(),
-                           Turn{.name = name, .pages = compared[name], .has_begun = true});
+        if (!check_name(name)) continue;
+        const uint32_t pages = compared[name];
+        turns_.emplace(
+            Instant(),
+            Turn{.name = name, .pages = pages, .has_begun = true, .repeats = pages != 0});
     }
     is_kept_ = false;
 }
@@ -118,7 +120,7 @@ Status ComparisonQueue::write() const {
     for (const auto& [due, turn] : turns_) {
         if (!turn.has_begun) continue;
         out.text(turn.name);
-        out.u32(turn.pages);
+        out.u32(turn.repeats ? 0 : turn.pages);
     }
     out.checksum();
     File file = TANIST_TRY(File::open(layout_.comparing(), File::Mode::create));
@@ -132,13 +134,15 @@ Instant ComparisonQueue::due() const {
 
 void ComparisonQueue::advance(uint32_t pages) {
     if (reported_.erase(turn().name) != 0) show();
-    turns_.begin()->second = {.name = turn().name, .pages = pages, .has_begun = true};
+    turns_.begin()->second = {
+        .name = turn().name, .pages = pages, .has_begun = true, .repeats = turn().repeats};
     is_kept_ = false;
 }
 
 void ComparisonQueue::finish() {
     if (reported_.erase(turn().name) != 0) show();
-    turns_.erase(turns_.begin());
+    const Turn last = std::move(turns_.extract(turns_.begin()).mapped());
+    if (last.repeats) turns_.emplace(Instant(), Turn{.name = last.name, .has_begun = true});
     is_kept_ = false;
 }
 

@@ -26,6 +26,7 @@ class ComparisonQueue {
         int failures = 0;    // in a row
         Nanos pause{0};      // after the last of them
         bool has_begun = false;
+        bool repeats = false;  // a request came after the first pages
     };
     static constexpr int kFailuresUnreported = 30;  // they take about 5 s
 
@@ -39,7 +40,8 @@ class ComparisonQueue {
     // A file that waits already keeps its turn, so frequent verifications leave none out.
     void add(NameSet names);
     // Puts the files of Layout::compare_first() at the front, and removes that list. A file keeps
-    // its progress, so frequent requests do not keep its comparison from ending.
+    // its progress, so frequent requests do not keep its comparison from ending. That
+    // comparison is then repeated, because the request may concern the pages that it has passed.
     void take_requests();
     // Both write Layout::comparing() if the queue has changed. The second one does that seldom.
     // A notice reports a failure.

@@ -96,3 +96,15 @@ TEST_CASE_FIXTURE(Queued, "comparison_queue: a damaged queue makes the pass begi
     start_again();
     CHECK(rest() == "a0b0c0d0");
 }
+
+TEST_CASE_FIXTURE(Queued, "comparison_queue: a request covers the pages that were passed") {
+    queue->advance(7);
+    REQUIRE(write_names(layout.compare_first(), {"a", "c"}).ok());
+    queue->take_requests();
+    queue->advance(9);
+    SUBCASE("without a restart") { CHECK(rest() == "a9c0a0b0d0"); }
+    SUBCASE("after a restart") {
+        restart();
+        CHECK(rest().starts_with("a0c0"));
+    }
+}
