@@ -98,8 +98,8 @@ Status save_from_file(const SqliteApi& api, const Layout& layout, const std::str
     }
 }
 
-// Saves the files that are not among `saved`, or differ from the pack. An error: a database has no
-// copy at all. Requires: this process has no connection to the files.
+// Saves the files that are not among `saved`, or differ from the pack. An error names a file that
+// has no copy. Requires: this process has no connection to the files.
 Status save_other_files(const SqliteApi& api, const Layout& layout, uint64_t new_bytes,
                         NameSet& saved) {
     const Result<FilesCompared> compared = compare_files(api, layout, "");
@@ -114,8 +114,7 @@ Status save_other_files(const SqliteApi& api, const Layout& layout, uint64_t new
         Status one = file ? check_room_for_copy(layout, file->bytes, new_bytes) : file.error();
         if (one) one = save_from_file(api, layout, name);
         if (one) saved.insert(name);
-        if (!saved.contains(name))
-            all = std::move(one).error().in("the copies in " + layout.removed() + " lack " + name);
+        if (!one) all = std::move(one).error().in("the copies lack the file " + name);
     }
     return all;
 }
@@ -237,20 +236,26 @@ void ApplyLoop::sync_failed(const Error& error) {
 
 // Copies each database to Layout::removed(). Which ones the sync changes is not known yet. The pack
 // may be lost or damaged, and a file may be behind. So if the two differ, both are saved.
+// Returns the folder, and what it lacks.
 Result<std::string> ApplyLoop::copy_group() {
     const uint64_t new_bytes = sink_->progress().bytes_total;
     NameSet saved;
+    Status from_pack = corrupt("the pack is lost or damaged");
     if (applier_) {
         const PageReader pack = TANIST_TRY(PageReader::open(applier_->handle()));
         TANIST_TRY(check_room_for_copy(shared_.layout, bytes_of(pack), new_bytes));
-        // After a failure, save_other_files() copies the remaining files.
-        static_cast<void>(save_from_pack(shared_.api, shared_.layout, saved));
+        from_pack = save_from_pack(shared_.api, shared_.layout, saved);
     }
     const bool had_unpacker = std::exchange(unpacker_, nullptr) != nullptr;
-    const Status completed = save_other_files(shared_.api, shared_.layout, new_bytes, saved);
+    const Status from_files = save_other_files(shared_.api, shared_.layout, new_bytes, saved);
     if (had_unpacker) open_files();
-    TANIST_TRY(completed);
-    return saved.empty() ? "" : shared_.layout.removed();
+    if (saved.empty() && applier_) TANIST_TRY(from_pack);
+    if (saved.empty()) return from_files ? Result<std::string>("") : from_files.error();
+    std::string kept = shared_.layout.removed();
+    if (!from_files) kept += "; " + from_files.error().message;
+    if (!from_pack)
+        kept += "; the copies lack what only the pack had: " + from_pack.error().message;
+    return kept;
 }
 
 // Returns the copy's path. "": no state is worth a copy.

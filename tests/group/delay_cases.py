@@ -128,3 +128,19 @@ def a_delayed_replica_saves_its_file_if_the_pack_has_unnoticed_damage(lab):
     lab.start('b', '--apply-delay', '1h'), lab.waiting('a/x.db').execute('DELETE FROM t')
     eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b')), shows('b/x.db')
     assert ['precious'] in removed('b')
+
+
+@case
+def a_delayed_replica_says_that_its_copies_lack_the_state_of_a_lost_pack(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('b'), os.remove('b/.group'), lab.start('b', '--apply-delay', '1h')
+    eventually(lambda: 'lack what only the pack had' in (lab.must('status', 'b')['notice'] or ''))
+    assert [1] in removed('b')
+
+
+@case
+def a_delayed_replica_names_the_differing_file_that_it_cannot_copy(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('b'), lab.start('b', '--apply-delay', '1h'), lab.streams('a')
+    with stock('b/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b'))
+        eventually(lambda: 'lack the file x.db' in (lab.must('status', 'b')['notice'] or ''))
+    assert [1] in removed('b')
