@@ -144,7 +144,11 @@ Status set_up_group(const Layout& layout, const Options& options) {
     if (!patterns.empty())
         TANIST_TRY(options.drop ? replace_patterns(linked_sqlite(), layout, wanted)
                                 : change_patterns(linked_sqlite(), layout, wanted));
-    return make_pack(linked_sqlite(), layout);
+    const Status made = make_pack(linked_sqlite(), layout);
+    // Otherwise a later init would drop those databases, although nobody has said --drop again.
+    if (!made && options.drop && before)
+        TANIST_TRY(replace_patterns(linked_sqlite(), layout, *before));
+    return made;
 }
 
 void print_patterns(const Layout& layout) {

@@ -85,3 +85,10 @@ def an_empty_mount_point_with_any_mode_prevents_no_switchover(lab):
 def a_repeated_init_passes_although_a_directory_has_become_a_link(lab):
     init = lambda: lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db')
     init(), os.mkdir('big'), shutil.rmtree('a/eu', ignore_errors=True), os.symlink('../big', 'a/eu'), init()
+
+
+@case
+def an_init_that_cannot_make_the_pack_drops_no_database(lab):
+    create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster(), lab.stop('a'), os.remove('a/.group'), os.rename('a/x.db', 'x')
+    assert 'x.db is missing' in str(lab.tanist('init', 'a', '--drop', '--pattern', '*.db'))
+    os.rename('x', 'a/x.db'), lab.must('init', 'a'), lab.start('a'), run('a/y.sqlite', 'INSERT INTO t VALUES(2)'), shows('b/y.sqlite', 1, 2)
