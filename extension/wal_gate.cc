@@ -200,6 +200,7 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
         return SQLITE_BUSY_SNAPSHOT;
     }
     file.follow_control();
+    if (has_other_node(file)) return SQLITE_READONLY_DBMOVED;
     if (has_stale_control(file)) return SQLITE_IOERR_SHMOPEN;
     if (!file.role_allows_write()) return kReadOnlyHere;
     if (!file.control && file.may_have_followed) {

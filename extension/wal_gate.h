@@ -81,6 +81,7 @@ class WalGate {
     bool has_own_index(DatabaseFile& file) const;
     bool was_emptied(DatabaseFile& file, sqlite3_file* real);
     bool has_stale_control(DatabaseFile& file);
+    bool has_other_node(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
     ControlTurn& turn_of(const DatabaseFile& file);  // requires: control
@@ -129,7 +130,10 @@ class WalGate {
     bool overrun_noted_ = false;
     bool checks_read_ = false;
     bool was_emptied_ = false;
-    std::string why_control_is_stale_;  // "": no transient error hides the present block
+    std::string why_control_is_stale_;           // "": no transient error hides the present block
+    int64_t node_checked_ns_ = coarse_now_ns();  // the open has found the node
+    std::optional<uint32_t> node_is_own_at_;     // rules_published at the last check that said so
+    bool has_other_node_ = false;
     // SQLite has rolled a visible commit back, and the snapshot lasts (host/connection.h). No
     // interrupt ends it if a plain file has failed, or another connection shares the cache.
     bool has_stale_size_ = false;

@@ -3,9 +3,12 @@
 #include <utility>
 
 #include "extension/database_file.h"
+#include "extension/host/host.h"
 #include "extension/wal_gate.h"
 #include "replicator/config/node_file.h"
+#include "replicator/config/patterns.h"
 #include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 #include "replicator/shm/outdated_schemas.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -13,6 +16,7 @@ namespace tanist {
 namespace {
 
 constexpr int64_t kIndexCheckEveryNs = 1'000'000'000;  // a stat() costs a small commit 7 %
+constexpr int64_t kNodeCheckEveryNs = 100'000'000;
 
 bool has_lost(DatabaseFile& file, const char* suffix, uint64_t inode) {
     const uint64_t named = inode_at(file.opened_as + suffix);
@@ -110,6 +114,28 @@ std::optional<Control> WalGate::open_present_control(DatabaseFile& file) {
 bool WalGate::has_stale_control(DatabaseFile& file) {
     if (why_control_is_stale_.empty() || keeps_control(file)) return false;
     file.last_error = why_control_is_stale_;
+    return true;
+}
+
+// An operator may give the file to a group, or take it out of one. This connection would then miss
+// the new node's rule, lease and fence. A group's patterns change only between two engines.
+bool WalGate::has_other_node(DatabaseFile& file) {
+    std::optional<uint32_t> engine;
+    if (file.in_group() && file.control && engine_sign(*file.control) == EngineSign::at_work)
+        engine = file.control->rules_published.load();
+    if (engine && engine == node_is_own_at_) return false;
+    if (const int64_t now_ns = coarse_now_ns(); now_ns - node_checked_ns_ >= kNodeCheckEveryNs) {
+        node_checked_ns_ = now_ns;
+        const ActingAsOwner owner(file.layout.db);
+        const Layout alone(file.opened_as);
+        const std::optional<GroupFile> found = find_group(alone);
+        const Layout& node = found ? found->group : alone;
+        node_is_own_at_ = node.db == file.layout.db ? engine : std::nullopt;
+        has_other_node_ = node.db != file.layout.db && path_exists(node.node());
+    }
+    if (!has_other_node_) return false;
+    file.last_error = file.opened_as + " was set up anew while it was open; open it again";
+    log_with_code(SQLITE_NOTICE, file.last_error);
     return true;
 }
 

@@ -1,0 +1,31 @@
+"""A connection outlives the node of its file, or its program has rights that access(2) does not see."""
+from groups import *
+
+
+def is_refused_soon(db):
+    """The extension looks for another node ten times a second."""
+    return eventually(lambda: failure(db, 'BEGIN IMMEDIATE') or failure(db, 'ROLLBACK')) == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
+def a_connection_of_a_former_single_node_writes_no_replica_of_a_group(lab):
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), lab.serve('o', '--db', 'a/x.db')
+    insert(db := lab.connect('a/x.db'), 2), lab.stop('o'), os.rename('a/x.db-tanist', 'kept')
+    lab.cluster(), lab.must('switchover', 'a')
+    assert is_refused_soon(db) and db.execute('SELECT count(*) FROM t').fetchall() == [(2,)]
+
+
+@case
+def a_connection_of_a_former_inner_group_obeys_the_fence_of_the_outer_one(lab):
+    os.mkdir('a/t'), create('a/t/x.db', 1), lab.must('init', 'a/t'), lab.serve('o', '--db', 'a/t/')
+    insert(db := lab.connect('a/t/x.db'), 2), lab.stop('o'), os.system('rm -rf a/t/.group*')
+    lab.must('init', 'a', '--pattern', 't/*.db'), lab.start('a'), lab.streams('a', 0), lab.must('fence', 'a')
+    assert is_refused_soon(db)
+
+
+@case
+def a_connection_of_a_dropped_database_obeys_the_fence_of_its_own_node(lab):
+    create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster('a'), insert(db := lab.connect('a/x.db'), 2), lab.stop('a')
+    lab.must('init', 'a', '--drop', '--pattern', '*.sqlite'), lab.start('a'), lab.streams('a', 0), insert(db, 3)
+    lab.must('init', 'a/x.db'), lab.must('fence', 'a/x.db')
+    assert is_refused_soon(db)
