@@ -186,8 +186,8 @@ void WalGate::let_engine_catch_up(const DatabaseFile& file, sqlite3_file* real) 
 int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
     file.commits.asked();
     deliver_notes();
-    if (!file.active) {
-        // An attached database is set up at its first write.
+    if (has_lost_node(file)) return SQLITE_READONLY_DBMOVED;
+    if (!file.active) {  // an attached database is set up at its first write
         if (auto done = activate_files(file); !done.ok()) {
             file.last_error = done.error().message;
             log_line(file, file.last_error);
@@ -200,7 +200,6 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
         return SQLITE_BUSY_SNAPSHOT;
     }
     file.follow_control();
-    if (has_other_node(file)) return SQLITE_READONLY_DBMOVED;
     if (has_stale_control(file)) return SQLITE_IOERR_SHMOPEN;
     if (!file.role_allows_write()) return kReadOnlyHere;
     if (!file.control && file.may_have_followed) {

@@ -81,7 +81,7 @@ class WalGate {
     bool has_own_index(DatabaseFile& file) const;
     bool was_emptied(DatabaseFile& file, sqlite3_file* real);
     bool has_stale_control(DatabaseFile& file);
-    bool has_other_node(DatabaseFile& file);
+    bool has_lost_node(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
     ControlTurn& turn_of(const DatabaseFile& file);  // requires: control

@@ -37,6 +37,12 @@ bool has_left_path(const DatabaseFile& file) {
     return is_other && root_of_process() == file.root;
 }
 
+bool has_no_node(const DatabaseFile& file) {
+    const ActingAsOwner owner(file.layout.db);
+    const Result<bool> has_node = is_there(file.layout.node());
+    return has_node && !*has_node;
+}
+
 }  // namespace
 
 FileId root_of_process() {
@@ -119,7 +125,7 @@ bool WalGate::has_stale_control(DatabaseFile& file) {
 
 // An operator may give the file to a group, or take it out of one. This connection would then miss
 // the new node's rule, lease and fence. A group's patterns change only between two engines.
-bool WalGate::has_other_node(DatabaseFile& file) {
+bool WalGate::has_lost_node(DatabaseFile& file) {
     std::optional<uint32_t> engine;
     if (file.in_group() && file.control && engine_sign(*file.control) == EngineSign::at_work)
         engine = file.control->rules_published.load();
@@ -133,8 +139,11 @@ bool WalGate::has_other_node(DatabaseFile& file) {
         node_is_own_at_ = node.db == file.layout.db ? engine : std::nullopt;
         has_other_node_ = node.db != file.layout.db && path_exists(node.node());
     }
-    if (!has_other_node_) return false;
-    file.last_error = file.opened_as + " was set up anew while it was open; open it again";
+    // The first write to an attached file would found the removed node again.
+    const bool was_removed = !file.active && file.node_role != Role::unknown && has_no_node(file);
+    if (!has_other_node_ && !was_removed) return false;
+    file.last_error =
+        "the set-up of " + file.opened_as + " has changed since it was opened; open it again";
     log_with_code(SQLITE_NOTICE, file.last_error);
     return true;
 }

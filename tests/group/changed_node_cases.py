@@ -29,3 +29,17 @@ def a_connection_of_a_dropped_database_obeys_the_fence_of_its_own_node(lab):
     lab.must('init', 'a', '--drop', '--pattern', '*.sqlite'), lab.start('a'), lab.streams('a', 0), insert(db, 3)
     lab.must('init', 'a/x.db'), lab.must('fence', 'a/x.db')
     assert is_refused_soon(db)
+
+
+@case
+def an_attached_file_founds_no_group_that_was_removed(lab):
+    create('a/x.db', 1), lab.cluster('a'), (db := lab.connect(':memory:')).execute("ATTACH 'a/x.db' AS x")
+    lab.stop('a'), os.system('rm -rf a/.group*')
+    assert failure(db, 'INSERT INTO x.t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED and not os.path.exists('a/.group-tanist')
+
+
+@case
+def an_attached_file_founds_no_single_node_inside_its_new_group(lab):
+    create('a/x.db', 1), lab.must('init', 'a/x.db'), (db := lab.connect(':memory:')).execute("ATTACH 'a/x.db' AS x")
+    os.rename('a/x.db-tanist', 'kept'), lab.cluster(ack='durable:1')
+    assert failure(db, 'INSERT INTO x.t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED and not os.path.exists('a/x.db-tanist')
