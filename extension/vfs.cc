@@ -337,12 +337,17 @@ bool names_key(const char* uri) {
     });
 }
 
-// Null: not replicated. If `refusal` is set, the database cannot be replicated.
+int read_only(int flags) {
+    return (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
+}
+
+// Null: not replicated. If `refusal` is set, the database cannot be replicated. An open that cannot
+// write needs no refusal. But access(2) misses some rights, so `flags` then become read-only.
 //
 // A VFS above this one may open files by names that it made itself. SQLite's functions for URI
 // parameters read memory around a name, which only SQLITE_OPEN_URI guarantees. ("unix" follows the
 // same rule.)
-std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
+std::unique_ptr<DatabaseFile> database_for(const char* name, int& flags) {
     if ((flags & SQLITE_OPEN_MAIN_DB) == 0 || name == nullptr) return nullptr;
     if (std::string why = why_literal(name); !why.empty())
         return refused_database(name, std::move(why));
@@ -357,7 +362,10 @@ std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
     } else if (names_key(uri) && has_codec()) {
         refusal = kNoKey;
     }
-    if (!refusal.empty() && !may_write(name, flags)) return nullptr;
+    if (!refusal.empty() && !may_write(name, flags)) {
+        flags = read_only(flags);
+        return nullptr;
+    }
     auto database = found.ok() ? std::move(*found) : std::make_unique<DatabaseFile>(name);
     database->refusal = std::move(refusal);
     return database;
@@ -459,7 +467,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
                               db->layout.db + "`, else remove it");
             return SQLITE_OK;
         });
-        flags = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
+        flags = read_only(flags);
         db.reset();
     }
     if (db == nullptr) return open_unreplicated(name, file, flags, out_flags);

@@ -43,3 +43,31 @@ def an_attached_file_founds_no_single_node_inside_its_new_group(lab):
     create('a/x.db', 1), lab.must('init', 'a/x.db'), (db := lab.connect(':memory:')).execute("ATTACH 'a/x.db' AS x")
     os.rename('a/x.db-tanist', 'kept'), lab.cluster(ack='durable:1')
     assert failure(db, 'INSERT INTO x.t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED and not os.path.exists('a/x.db-tanist')
+
+
+def commits(lab, path, *prefix):
+    """Whether another process with the extension has its INSERT of 7 acknowledged."""
+    return subprocess.run([*prefix, sys.executable, '-c', f"""if 1:
+        import sqlite3
+        (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
+        loader.load_extension('{lab.build}/tanist.so')
+        sqlite3.connect('{path}', isolation_level=None, timeout=2).execute('INSERT INTO t VALUES(7)')"""],
+                          stderr=subprocess.DEVNULL).returncode == 0
+
+
+def give_away(lab):
+    if os.geteuid() != 0 or os.system('chown -R 1000:1000 a && chmod 755 . a') != 0:
+        raise Skipped('it needs other users')
+
+
+@case
+def a_program_with_a_capability_obeys_a_fence(lab):
+    create('a/x.db', 1), lab.cluster('a'), lab.must('fence', 'a'), lab.stop('a'), give_away(lab)
+    assert not commits(lab, 'a/x.db', 'setpriv', '--reuid=nobody', '--inh-caps=+dac_override', '--ambient-caps=+dac_override')
+    assert is_read_only('a/x.db')
+
+
+@case
+def a_set_user_id_program_writes_no_database_whose_open_is_refused(lab):
+    create('a/x.db', 1), lab.cluster(ack='durable:1'), lab.kill('b'), lab.stop('a'), give_away(lab)
+    assert not commits(lab, 'file:a/x.db?ack_timeout=soon', 'setpriv', '--ruid=nobody', '--euid=1000')
