@@ -343,13 +343,21 @@ Status write_patterns_of_copy(const Patterns& patterns, const std::string& direc
 
 // A copy of a running node may have a torn pack. So if the two differ, the operator chooses.
 Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout) {
-    if (!path_exists(layout.db) ||
-        !(path_exists(layout.follows()) || path_exists(layout.behind()) ||
-          TANIST_TRY(is_marked_pack(api, layout))))
-        return ok_status();
+    if (!path_exists(layout.db)) return ok_status();
+    const bool has_followed = path_exists(layout.follows()) || path_exists(layout.behind()) ||
+                              TANIST_TRY(is_marked_file(api, layout.db));
     const std::string give_up = "; to use the files as they are, remove " + layout.db;
-    const Result<std::vector<std::string>> names = replicated_names(api, layout);
-    if (!names) return refused(names.error().message + give_up);
+    Result<std::vector<std::string>> names = replicated_names(api, layout);
+    if (!names) return has_followed ? refused(names.error().message + give_up) : ok_status();
+    if (!has_followed) {
+        // Without the node's directory, only its mark tells that a promotion has left a file
+        // behind.
+        std::erase_if(*names, [&](const std::string& name) {
+            const Result<bool> marked = is_marked_file(api, layout.path_of(name));
+            return !marked || !*marked;
+        });
+        if (names->empty()) return ok_status();
+    }
     // The pack may have the only copy of the patterns.
     const Patterns patterns = TANIST_TRY(patterns_in(api, layout.db));
     TANIST_TRY(write_patterns_of_copy(patterns, layout.root()));

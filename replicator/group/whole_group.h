@@ -59,8 +59,8 @@ Result<std::string> describe_unpacked(const SqliteApi& api, const std::string& p
 // packer, as a promotion does. make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
 
-// True for the pack of a replica or of a fenced node. A damaged pack has no mark.
-Result<bool> is_marked_pack(const SqliteApi& api, const Layout& layout);
+// True for the pack and the databases of a replica or of a fenced node. A damaged file has no mark.
+Result<bool> is_marked_file(const SqliteApi& api, const std::string& path);
 // Compares the files of this machine with its pack, while both may change. `only`: as above.
 struct FilesCompared {
     std::vector<std::string> names;

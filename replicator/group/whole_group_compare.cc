@@ -131,8 +131,8 @@ StampedFiles await_answers(const Layout& layout, const Control& control, const S
 
 }  // namespace
 
-Result<bool> is_marked_pack(const SqliteApi& api, const Layout& layout) {
-    FileView view(api, layout.db);
+Result<bool> is_marked_file(const SqliteApi& api, const std::string& path) {
+    FileView view(api, path);
     for (const Instant give_up = boot_now() + 1s;; pause_for(10ms)) {
         const Status viewed = view.refresh_steadily();
         const Result<bool> marked = viewed ? view.is_marked() : viewed.error();
@@ -185,7 +185,7 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, co
                                                         const std::string& only) {
     std::map<std::string, std::string> late;
     if (TANIST_TRY(is_there(layout.follows()))) return late;
-    if (!path_exists(layout.directory) && TANIST_TRY(is_marked_pack(api, layout))) return late;
+    if (!path_exists(layout.directory) && TANIST_TRY(is_marked_file(api, layout.db))) return late;
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !packer_runs(layout, *control)) {
         const FilesCompared files = TANIST_TRY(compare_files(api, layout, only));

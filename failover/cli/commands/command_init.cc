@@ -132,6 +132,9 @@ Exit run_init(const Options& options) {
     TANIST_TRY(Patterns::of(options.patterns));
     const Result<NodeFile> found = read_node_file(layout.node());
     const bool is_kept = options.keep && found && !refuse_copy(layout, *found);
+    const bool has_no_node = !found && found.error().code == Errc::not_found;
+    if (options.keep && has_no_node && layout.is_group())  // --keep then founds a node
+        TANIST_TRY(check_files_of_former_replica(linked_sqlite(), layout));
     if (options.keep) {
         NodeFile kept = TANIST_TRY(keep_directory(layout));
         if (const std::string role = to_string(kept.role); kept.role != Role::primary) {

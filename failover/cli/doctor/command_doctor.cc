@@ -32,6 +32,13 @@ void find_group_files(const Layout& layout, const std::string& only, Findings& f
             findings.warns("group", "the last daemon has reported: " + problem.sentence,
                            "remove that cause, unless you have; the next daemon looks again");
     }
+    const Result<NameSet> behind = is_served ? NameSet() : read_behind(layout);
+    if (behind && (only.empty() ? !behind->empty() : behind->contains(only))) {
+        findings.fails(
+            "group",
+            (only.empty() ? *behind->begin() : only) + " may lack commits that only the pack has",
+            "start tanistd, which updates each such file");
+    }
     const Result<Patterns> patterns = Patterns::read(layout);
     const Result<std::vector<std::string>> names = list_files(layout);
     if (!patterns || !names) return;  // the daemon has reported that

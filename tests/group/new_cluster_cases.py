@@ -1,0 +1,31 @@
+"""A node has lost its directory, and its files and its pack go into a new cluster or a new replica."""
+import shutil
+
+from groups import *
+
+
+def pack_has_more_than_file(lab, then):
+    """b has confirmed the row 2, which its x.db lacks."""
+    create('a/x.db', 1), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['pending']), then(), lab.stop('b')
+
+
+@case
+def init_drops_no_commit_of_a_file_that_a_promotion_has_left_behind(lab):
+    pack_has_more_than_file(lab, lab.fail_over), shutil.rmtree('b/.group-tanist')
+    assert 'x.db differs' in str(lab.tanist('init', 'b'))
+    lab.tanist('backup', 'b', 'out')
+    assert values('out/x.db') == [1, 2]
+
+
+@case
+def init_keep_drops_no_commit_of_a_replica_with_an_emptied_directory(lab):
+    pack_has_more_than_file(lab, lambda: None), shutil.rmtree('b/.group-tanist'), os.mkdir('b/.group-tanist', 0o700)
+    assert 'x.db differs' in str(lab.tanist('init', '--keep', 'b'))
+
+
+@case
+def the_doctor_of_a_stopped_primary_names_a_file_that_is_behind(lab):
+    pack_has_more_than_file(lab, lab.fail_over)
+    assert 'x.db may lack commits' in str(lab.tanist('doctor', 'b'))
