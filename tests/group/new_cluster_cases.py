@@ -29,3 +29,10 @@ def init_keep_drops_no_commit_of_a_replica_with_an_emptied_directory(lab):
 def the_doctor_of_a_stopped_primary_names_a_file_that_is_behind(lab):
     pack_has_more_than_file(lab, lab.fail_over)
     assert 'x.db may lack commits' in str(lab.tanist('doctor', 'b'))
+
+
+@case
+def init_unmarks_the_files_of_a_group_that_was_removed(lab):
+    create('a/x.db', 1), lab.cluster(), lab.must('fence', 'a'), lab.stop('a'), subprocess.run('rm -r a/.group*', shell=True)
+    lab.must('init', 'a')
+    assert not is_read_only('a/x.db')

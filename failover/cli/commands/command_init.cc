@@ -160,7 +160,7 @@ Exit run_init(const Options& options) {
         return take_back(layout, set_aside, is_kept, prepared.error());
     if (layout.is_group()) TANIST_TRY(refuse_foreign_writers_in(layout));
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
-    if (layout.is_group() && was_replica && !mended) TANIST_TRY(unmark_files(layout));
+    if (layout.is_group() && (was_replica || is_new) && !mended) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
     Findings findings;
     find_files(layout, "", findings);
