@@ -36,3 +36,10 @@ def init_unmarks_the_files_of_a_group_that_was_removed(lab):
     create('a/x.db', 1), lab.cluster(), lab.must('fence', 'a'), lab.stop('a'), subprocess.run('rm -r a/.group*', shell=True)
     lab.must('init', 'a')
     assert not is_read_only('a/x.db')
+
+
+@case
+def a_left_pack_is_no_consent_to_replace_a_database_in_use(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('b'), shutil.rmtree('b/.group-tanist'), insert(db := lab.connect('b/x.db'), 99), db.close()
+    assert 'x.db is no file of a replica' in lab.refusal('--db', 'b/', '--listen', lab.endpoint('b')) and values('b/x.db') == [1, 99]
+    lab.start('b', '--replace'), shows('b/x.db', 1)
