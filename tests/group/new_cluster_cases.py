@@ -43,3 +43,9 @@ def a_left_pack_is_no_consent_to_replace_a_database_in_use(lab):
     create('a/x.db', 1), lab.cluster(), lab.stop('b'), shutil.rmtree('b/.group-tanist'), insert(db := lab.connect('b/x.db'), 99), db.close()
     assert 'x.db is no file of a replica' in lab.refusal('--db', 'b/', '--listen', lab.endpoint('b')) and values('b/x.db') == [1, 99]
     lab.start('b', '--replace'), shows('b/x.db', 1)
+
+
+@case
+def replace_works_beside_restore_if_missing(lab):
+    os.mkdir('b'), create('b/x.db', 1), os.mkdir('archive')
+    lab.start('b', '--replace', '--archive', 'archive', '--restore-if-missing', 'true')

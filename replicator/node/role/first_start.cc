@@ -81,12 +81,15 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
 // A new node that listens joins a cluster, whose primary may be running. So it never becomes a
 // primary here, and the archive only shortens its first sync.
 Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
-                                    const Settings& settings,
-                                    const std::optional<Patterns>& patterns) {
+                                    const Settings& settings, const NewNode& wanted) {
+    const std::optional<Patterns>& patterns = wanted.patterns;
+    const bool joins = node.role == Role::unknown && !settings.listen.empty();
     if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica &&
-        !path_exists(layout.restoring()))
-        TANIST_TRY(refuse_databases(layout, patterns));
-    if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
+        !path_exists(layout.restoring())) {
+        const Status is_empty = refuse_databases(layout, patterns);
+        if (!is_empty) return joins && wanted.replaces ? Result<NodeFile>(node) : is_empty.error();
+    }
+    if (node.role == Role::primary || (node.role == Role::unknown && !joins)) {
         if (layout.is_group() && node.role == Role::unknown &&
             TANIST_TRY(holds_replica(layout.db))) {
             return refused(
@@ -138,7 +141,7 @@ Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Sett
             TANIST_TRY(log_cipher(layout, settings));
     }
     if (settings.archive.restore_if_missing && !wanted.is_witness)
-        node = TANIST_TRY(fill_empty_machine(layout, node, settings, wanted.patterns));
+        node = TANIST_TRY(fill_empty_machine(layout, node, settings, wanted));
     if (node.role != Role::unknown) return node;
     return wanted.is_witness ? set_up_witness(layout)
                              : become_new_replica(layout, wanted.replaces, wanted.patterns);
