@@ -553,7 +553,7 @@ Result<int> serve(Arguments& arguments) {
         node = TANIST_TRY(prepare_service(
             layout, node, *settings, {arguments.witness, arguments.replace, arguments.patterns}));
     }
-    TANIST_TRY(leave_image_layer(layout, node.role));
+    TANIST_TRY(leave_image_layer(layout, node.role, [](auto& group) { return list_files(group); }));
     std::optional<File> place;
     if (arguments.engine) {
         // Take the place before this process ends or detaches, so that the process that started it

@@ -38,10 +38,23 @@ constexpr std::array<FileSystemKind, 15> kUnsafe = {{
     {0x47504653, "GPFS"},
 }};
 
+Status copy_from_image(const std::string& db) {
+    for (const char* suffix : {"-wal", "-shm", ""}) {
+        const Result<File> copied = File::open_unchecked(db + suffix, File::Mode::write);
+        if (!copied && may_be_transient(copied.error())) return copied.error();
+        if (!copied || !is_open_elsewhere(copied->fd())) continue;
+        return refused(db +
+                       " may be part of an image (overlayfs), and a program that has it open "
+                       "would not see its commits; start tanistd before that program, or keep "
+                       "the replica on a volume");
+    }
+    return ok_status();
+}
+
 }  // namespace
 
 // The file `layer` contains its own birth time. A copy from an image has another birth time.
-Status leave_image_layer(const Layout& layout, Role role) {
+Status leave_image_layer(const Layout& layout, Role role, const ListFiles& list) {
     struct statfs facts;
     const bool known = ::statfs(directory_of(layout.db).c_str(), &facts) == 0;
     if (!known || facts.f_type != OVERLAYFS_SUPER_MAGIC) return ok_status();
@@ -49,15 +62,11 @@ Status leave_image_layer(const Layout& layout, Role role) {
     const std::string birth = birth_of(layout.layer());
     const Result<Bytes> noted = read_all(layer, birth.size());
     if (noted && std::string(noted->begin(), noted->end()) == birth) return ok_status();
-    for (const char* suffix : {"-wal", "-shm", ""}) {
-        if (role != Role::replica) break;  // on a primary, Tanist adds no risk
-        const Result<File> copied = File::open_unchecked(layout.db + suffix, File::Mode::write);
-        if (!copied && may_be_transient(copied.error())) return copied.error();
-        if (!copied || !is_open_elsewhere(copied->fd())) continue;
-        return refused(layout.db +
-                       " may be part of an image (overlayfs), and a program that has it open "
-                       "would not see its commits; start tanistd before that program, or keep "
-                       "the replica on a volume");
+    if (role == Role::replica) {  // on a primary, Tanist adds no risk
+        TANIST_TRY(copy_from_image(layout.db));
+        const std::vector<std::string> names =
+            TANIST_TRY(layout.is_group() ? list(layout) : std::vector<std::string>());
+        for (const std::string& name : names) TANIST_TRY(copy_from_image(layout.path_of(name)));
     }
     TANIST_TRY(layer.truncate(0));
     return layer.write_at_durably(0, view_of(birth));

@@ -2,6 +2,7 @@
 // `tanist init`, by the extension on first use, and by tanistd for a new replica.
 #pragma once
 
+#include <functional>
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/member_list.h"
@@ -52,8 +53,9 @@ Result<File> lock_directory(const std::string& directory);
 // overlayfs copies a file of an image when it is first opened for writing. Earlier readers go on
 // mapping the image's file, and would mix its pages with new ones. This makes the copies, once for
 // each container. refused: a program has a replica open then. Requires: this process has no
-// connection to the database.
-Status leave_image_layer(const Layout& layout, Role role);
+// connection to the database. `list` returns the names of a group's databases.
+using ListFiles = std::function<Result<std::vector<std::string>>(const Layout& group)>;
+Status leave_image_layer(const Layout& layout, Role role, const ListFiles& list);
 // Returns "" if the file system is safe, else one sentence.
 std::string why_file_system_is_unsafe(const std::string& path);
 // Returns "" or why SQLite cannot see another program's commits to this database, and the remedy.

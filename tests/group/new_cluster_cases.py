@@ -49,3 +49,13 @@ def a_left_pack_is_no_consent_to_replace_a_database_in_use(lab):
 def replace_works_beside_restore_if_missing(lab):
     os.mkdir('b'), create('b/x.db', 1), os.mkdir('archive')
     lab.start('b', '--replace', '--archive', 'archive', '--restore-if-missing', 'true')
+
+
+@case
+def a_replica_in_an_image_does_not_start_beside_a_reader_of_its_databases(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('b'), os.rename('b', 'image'), os.mkdir('upper', 0o700), os.mkdir('work')
+    lab.mount('b', '-t', 'overlay', '-o', 'lowerdir=image,upperdir=upper,workdir=work', 'overlay')
+    with stock('b/x.db', 'ro') as reader:
+        reader.execute('SELECT v FROM t').fetchall()
+        assert 'x.db may be part of an image' in lab.refusal('--db', 'b/', '--listen', lab.endpoint('b'))
+    lab.start('b'), run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)
