@@ -54,10 +54,13 @@ class Applier {
     // After a power failure: the log's unsettled_commit(). The database may be at that record, so
     // the replay waits until apply() may include it.
     std::optional<RecordHeader> waits_for() const { return waits_for_; }
+    // The database may be at this record, so apply() changes nothing unless it may reach it.
+    Lsn cover() const { return cover_; }
     // For a database that is not at waits_for(): replays all records before that one.
     Status replay_without_last(LogReader& log);
     // For a replica that lags on purpose: from now on a power failure makes open() replay no record
     // that apply() was not told to apply. Costs one fsync for each local commit. Durable on return.
+    // While the replay after a power failure is incomplete, this does nothing: call it again.
     Status set_bounded(bool bounded);
     // Writes a delta sync's pages in one local commit that takes the database to `point`; see
     // sync/sync_sink.h. busy: the database is unchanged. After any other error the intent says

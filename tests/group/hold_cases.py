@@ -1,0 +1,34 @@
+"""A hold and a delay last across restarts, power cuts and full disks."""
+from groups import *
+
+
+def sync(*words):
+    subprocess.run(['sync', *words], check=True)
+
+
+def cut_power_before_intent(lab):
+    """The disk of b has the row 2 in the pack's WAL, and an older intent."""
+    lab.own_machine('b'), create('a/x.db', 1), lab.cluster(), eventually(lambda: os.path.getsize('b/.group-wal') == 0), sync('-f', 'b')
+    insert(lab.waiting('a/x.db', 'applied:1'), 2), lab.kill('b'), sync('b/.group-wal'), lab.cut_power('b')
+
+
+def delete_rows(lab):
+    """A replica's start replays no last commit, so two more follow."""
+    lab.waiting('a/x.db').executescript('DELETE FROM t; INSERT INTO t VALUES(8); INSERT INTO t VALUES(9)')
+
+
+def rows_after_start(lab, *options):
+    lab.start('b', *options), lab.must('hold', 'b'), lab.must('backup', 'b', 'copy')
+    return values('copy/x.db')
+
+
+@case
+def a_hold_after_a_power_cut_lasts_across_a_restart(lab):
+    cut_power_before_intent(lab), lab.must('hold', 'b'), lab.start('b'), shows('b/x.db', 1, 2), delete_rows(lab), lab.stop('b')
+    assert rows_after_start(lab) == [1, 2]
+
+
+@case
+def a_new_delay_after_a_power_cut_lasts_across_a_restart(lab):
+    cut_power_before_intent(lab), lab.start('b', '--apply-delay', '1h'), shows('b/x.db', 1, 2), delete_rows(lab), lab.stop('b')
+    assert rows_after_start(lab, '--apply-delay', '1h') == [1, 2]
