@@ -115,6 +115,7 @@ Status Applier::recover(LogReader& log, const Intent& last) {
     applied_ = same_boot ? last.done : last.durable;
     cover_ = TANIST_TRY(same_boot ? last.target.position.lsn
                                   : last_appliable(log, applied_.position.lsn));
+    if (same_boot) target_ = last.target;
     if (last.bounded) cover_ = std::min(cover_, last.target.position.lsn);
     if (applied_.position.lsn >= cover_) return ok_status();
     if (!same_boot) waits_for_ = TANIST_TRY(unsettled(log, cover_, last));
@@ -238,9 +239,17 @@ Status Applier::commit(Batch& batch) {
         TANIST_TRY(intent_.write({.done = applied_, .target = batch.end, .durable = durable_},
                                  intent_.bounded()));
         cover_ = batch.end.position.lsn;
+        target_ = batch.end;
         return ok_status();
     };
-    TANIST_TRY(check_sync(*handle_, write(batch.pages, Synchronous::normal, intend)));
+    const Lsn covered = cover_;
+    const Status written = check_sync(*handle_, write(batch.pages, Synchronous::normal, intend));
+    // The database is surely unchanged, so a start need not pass a hold to complete this commit.
+    if (!written && written.error().code == Errc::no_space && covered <= applied_.position.lsn &&
+        cover_ != covered && !writer_.has_written_frames() &&
+        intent_.write(Intent::at(applied_, durable_), intent_.bounded()))
+        cover_ = covered;
+    TANIST_TRY(written);
     TANIST_TRY(intent_.write(Intent::at(batch.end, durable_), false));
     applied_ = batch.end;
     waits_for_.reset();
@@ -275,12 +284,15 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
     return outcome;
 }
 
-// An interrupted commit must be covered first, because the new intent would forget it.
+// The new intent must not forget an interrupted commit. After a power failure its target is
+// unknown.
 Status Applier::set_bounded(bool bounded) {
     if (intent_.bounded() == bounded || syncing_) return ok_status();
-    if (cover_ > applied_.position.lsn) return ok_status();
+    const bool is_open = cover_ > applied_.position.lsn;
+    if (is_open && (waits_for_ || target_.position.lsn != cover_)) return ok_status();
     intent_.set_bounded(bounded);
-    Status written = intent_.write(Intent::at(applied_, durable_), true);
+    Status written = intent_.write(
+        {.done = applied_, .target = is_open ? target_ : applied_, .durable = durable_}, true);
     if (!written) intent_.set_bounded(!bounded);
     return written;
 }

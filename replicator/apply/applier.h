@@ -128,6 +128,7 @@ class Applier {
     LogPoint settled_;
     bool syncing_ = false;  // only a sync can continue
     Lsn cover_;             // the next commit must reach at least this record
+    LogPoint target_;       // of the last commit that began in this boot
     std::optional<RecordHeader> waits_for_;
     Instant synced_at_;
 };

@@ -133,6 +133,7 @@ Status WalWriter::commit_under_lock(PageSource& pages, Synchronous sync) {
 }
 
 Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, Synchronous sync) {
+    has_written_frames_ = false;
     if (!primary_at_) header = TANIST_TRY(restart_if_written_back(header));
     header.page_bytes = pages.page_bytes();
     if (header.max_frame == 0) {
@@ -144,6 +145,7 @@ Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, Synchr
 
     const uint32_t first = header.max_frame + 1;
     TANIST_TRY(write_frames(pages, header));
+    has_written_frames_ = true;
     if (sync == Synchronous::full) TANIST_TRY(handle_.sync_wal());
     TANIST_TRY(enter_frames(first, written_));
     volatile void* region = TANIST_TRY(handle_.region(0, true));

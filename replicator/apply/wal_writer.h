@@ -85,7 +85,10 @@ class WalWriter {
     // `prepare` runs under the lock, before anything is written.
     Status commit(PageSource& pages, Synchronous sync, Nanos patience,
                   const std::function<Status()>& prepare = {});
-    // The same for a caller whose `handle` holds the write lock. The lock stays held.
+    // False: the last commit has failed before all its frames were written. Otherwise a recovery
+    // may show that commit, even after an error.
+    bool has_written_frames() const { return has_written_frames_; }
+    // As commit(), for a caller whose `handle` holds the write lock. The lock stays held.
     Status commit_under_lock(PageSource& pages, Synchronous sync);
     // Runs a passive checkpoint if the WAL has at least `frames` frames to write back.
     Status checkpoint_if_longer_than(uint32_t frames);
@@ -120,6 +123,7 @@ class WalWriter {
     SqliteHandle& checkpoints_;
     std::optional<WalIndexHeader> primary_at_;
     std::vector<Pgno> written_;
+    bool has_written_frames_ = false;
     Bytes chunk_;  // frames to be written to the WAL
 };
 

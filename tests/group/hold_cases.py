@@ -32,3 +32,23 @@ def a_hold_after_a_power_cut_lasts_across_a_restart(lab):
 def a_new_delay_after_a_power_cut_lasts_across_a_restart(lab):
     cut_power_before_intent(lab), lab.start('b', '--apply-delay', '1h'), shows('b/x.db', 1, 2), delete_rows(lab), lab.stop('b')
     assert rows_after_start(lab, '--apply-delay', '1h') == [1, 2]
+
+
+def hold_after_failed_apply(lab):
+    create('a/x.db', 1), lab.cluster(), lab.must('hold', 'b')
+    lab.waiting('a/x.db').executescript('BEGIN; DELETE FROM t; INSERT INTO ballast VALUES(randomblob(900000)); COMMIT')
+    with full_disk('b'):
+        lab.must('hold', '--release', 'b'), eventually(lambda: 'apply' in lab.must('status', 'b')['problems'])
+        os.truncate('b/filler', os.path.getsize('b/filler') - 65536), lab.must('hold', 'b')
+
+
+@case
+def a_hold_after_a_failed_apply_lasts_across_a_restart(lab):
+    lab.small_disk('b'), hold_after_failed_apply(lab), lab.kill('b')
+    assert rows_after_start(lab) == [1]
+
+
+@case
+def a_hold_after_a_failed_apply_lasts_across_a_power_cut(lab):
+    lab.own_machine('b'), hold_after_failed_apply(lab), delete_rows(lab), lab.cut_power('b')
+    assert rows_after_start(lab) == [1]
