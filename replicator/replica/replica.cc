@@ -193,7 +193,8 @@ Replica::~Replica() { stop(); }
 
 Result<Lsn> Replica::hold(bool held) {
     ReplicaShared& shared = state_->shared;
-    TANIST_TRY(keep_held(shared.layout, held));
+    const Status kept = keep_held(shared.layout, held);
+    if (!held) TANIST_TRY(kept);  // a hold is urgent, so it begins even if it cannot be kept
     const bool was_held = shared.held.exchange(held);
     // The apply thread may still be at an earlier order, so its last value of `held` proves
     // nothing.
@@ -209,6 +210,7 @@ Result<Lsn> Replica::hold(bool held) {
         }
         pause_for(kHoldPoll);
     }
+    if (!kept) return Error(kept.error()).in("the replica is held, but only until its next start");
     return Lsn(shared.control->applied_lsn.load());
 }
 

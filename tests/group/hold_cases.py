@@ -39,7 +39,7 @@ def hold_after_failed_apply(lab):
     lab.waiting('a/x.db').executescript('BEGIN; DELETE FROM t; INSERT INTO ballast VALUES(randomblob(900000)); COMMIT')
     with full_disk('b'):
         lab.must('hold', '--release', 'b'), eventually(lambda: 'apply' in lab.must('status', 'b')['problems'])
-        os.truncate('b/filler', os.path.getsize('b/filler') - 65536), lab.must('hold', 'b')
+        lab.must('hold', 'b')
 
 
 @case
@@ -52,3 +52,11 @@ def a_hold_after_a_failed_apply_lasts_across_a_restart(lab):
 def a_hold_after_a_failed_apply_lasts_across_a_power_cut(lab):
     lab.own_machine('b'), hold_after_failed_apply(lab), delete_rows(lab), lab.cut_power('b')
     assert rows_after_start(lab) == [1]
+
+
+@case
+def a_hold_that_cannot_be_kept_still_stops_the_replica(lab):
+    create('a/x.db', 1), lab.cluster(), os.makedirs('b/.group-tanist/hold/in_the_way')
+    assert 'only until its next start' in str(lab.tanist('hold', 'b'))
+    delete_rows(lab), lab.must('backup', 'b', 'copy')
+    assert values('copy/x.db') == [1] and lab.must('status', 'b')['late']['held']

@@ -1,6 +1,5 @@
 #include "replicator/config/state/hold.h"
 
-#include "replicator/base/bytes.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -11,7 +10,8 @@ Result<bool> is_held(const Layout& layout) {
 }
 
 Status keep_held(const Layout& layout, bool held) {
-    if (held) return replace_file(layout.hold(), view_of("held\n"));
+    // An empty file needs no room, and a replica that lags may well fill its disk.
+    if (held) return replace_file(layout.hold(), {});
     TANIST_TRY(remove_path(layout.hold()));
     return sync_directory(layout.directory);
 }
