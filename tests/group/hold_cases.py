@@ -60,3 +60,18 @@ def a_hold_that_cannot_be_kept_still_stops_the_replica(lab):
     assert 'only until its next start' in str(lab.tanist('hold', 'b'))
     delete_rows(lab), lab.must('backup', 'b', 'copy')
     assert values('copy/x.db') == [1] and lab.must('status', 'b')['late']['held']
+
+
+@case
+def a_hold_after_a_clean_stop_lasts_across_a_boot(lab):
+    lab.own_machine('b'), create('a/x.db', 1), lab.cluster()
+    with lab.write_lock('b/.group'):
+        delete_rows(lab), lab.stop('b')
+    lab.must('hold', 'b'), sync('-f', 'b'), lab.cut_power('b')
+    assert rows_after_start(lab) == [1]
+
+
+@case
+def a_hold_after_a_kill_warns_of_the_replay(lab):
+    create('a/x.db', 1), lab.cluster(), lab.kill('b')
+    assert 'applies the whole log' in lab.must('hold', 'b')['warning']

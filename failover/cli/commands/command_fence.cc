@@ -1,5 +1,6 @@
 // The commands that stop something: fence, pause, degrade and hold, and their opposites.
 #include "failover/cli/node_command.h"
+#include "replicator/apply/intent.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/state/audit.h"
@@ -49,6 +50,19 @@ Exit run(const Options& options, Kind kind, const std::string& done, const std::
                       options.json);
 }
 
+// "": a held start changes no database.
+std::string why_start_may_apply(const Layout& layout) {
+    const std::optional<Intent> last = peek_intent(layout.intent());
+    if (last && !last->syncing && !last->bounded)
+        return "the last daemon has not stopped cleanly, so after a boot the next one applies the "
+               "whole log";
+    if (last && !last->syncing && last->target != last->done)
+        return "the next daemon completes a commit that was interrupted";
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!layout.is_group() || (control && (*control)->group.pending == 0)) return "";
+    return "some databases may lack commits that the pack has, and get those at the start";
+}
+
 // If no daemon runs, the next one finds the order in a file.
 Exit hold_without_daemon(const Options& options, const Layout& layout) {
     const Status kept = keep_held(layout, !options.release);
@@ -57,11 +71,8 @@ Exit hold_without_daemon(const Options& options, const Layout& layout) {
     Json result{{"done", true}};
     std::string said = options.target + " is served by no tanistd; the next one " +
                        (options.release ? "applies its log" : "applies nothing");
-    const Result<Control> control = Control::open(layout.control(), false, false);
-    if (!options.release && layout.is_group() && (!control || (*control)->group.pending != 0)) {
-        result["warning"] =
-            "some databases may lack commits that the pack has, and get those at the start; copy "
-            "the files that you need before you start tanistd";
+    if (const std::string why = options.release ? "" : why_start_may_apply(layout); !why.empty()) {
+        result["warning"] = why + "; copy the files that you need before you start tanistd";
         said += "\nwarning: " + text(result, "warning");
     }
     return print_done(result, said, options.json);
