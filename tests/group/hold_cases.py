@@ -34,23 +34,31 @@ def a_new_delay_after_a_power_cut_lasts_across_a_restart(lab):
     assert rows_after_start(lab, '--apply-delay', '1h') == [1, 2]
 
 
-def hold_after_failed_apply(lab):
-    create('a/x.db', 1), lab.cluster(), lab.must('hold', 'b')
-    lab.waiting('a/x.db').executescript('BEGIN; DELETE FROM t; INSERT INTO ballast VALUES(randomblob(900000)); COMMIT')
+@contextlib.contextmanager
+def failing_apply(lab):
+    """The log of b has a DELETE, for which its WAL has no room."""
+    create('a/x.db'), lab.cluster(), insert(db := lab.waiting('a/x.db', 'applied:1'), 1), lab.must('hold', 'b')
+    db.executescript("PRAGMA tanist_ack='durable:1'; BEGIN; DELETE FROM t; INSERT INTO ballast VALUES(randomblob(900000)); COMMIT")
+    insert(db, 8), insert(db, 9)
     with full_disk('b'):
-        lab.must('hold', '--release', 'b'), eventually(lambda: 'apply' in lab.must('status', 'b')['problems'])
-        lab.must('hold', 'b')
+        lab.must('hold', '--release', 'b'), eventually(lambda: 'apply is held up' in open('b.log').read())
+        yield
 
 
 @case
 def a_hold_after_a_failed_apply_lasts_across_a_restart(lab):
-    lab.small_disk('b'), hold_after_failed_apply(lab), lab.kill('b')
+    lab.small_disk('b')
+    with failing_apply(lab):
+        lab.must('hold', 'b'), lab.kill('b')
     assert rows_after_start(lab) == [1]
 
 
 @case
 def a_hold_after_a_failed_apply_lasts_across_a_power_cut(lab):
-    lab.own_machine('b'), hold_after_failed_apply(lab), delete_rows(lab), lab.cut_power('b')
+    lab.own_machine('b')
+    with failing_apply(lab):
+        lab.must('hold', 'b')
+    lab.cut_power('b')
     assert rows_after_start(lab) == [1]
 
 
@@ -64,9 +72,9 @@ def a_hold_that_cannot_be_kept_still_stops_the_replica(lab):
 
 @case
 def a_hold_after_a_clean_stop_lasts_across_a_boot(lab):
-    lab.own_machine('b'), create('a/x.db', 1), lab.cluster()
-    with lab.write_lock('b/.group'):
-        delete_rows(lab), lab.stop('b')
+    lab.own_machine('b')
+    with failing_apply(lab):
+        lab.stop('b')
     lab.must('hold', 'b'), sync('-f', 'b'), lab.cut_power('b')
     assert rows_after_start(lab) == [1]
 
