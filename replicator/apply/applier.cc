@@ -284,15 +284,19 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
     return outcome;
 }
 
-// The new intent must not forget an interrupted commit. After a power failure its target is
-// unknown.
+// A recovery may still show a commit that has failed, so its target stays.
+Intent Applier::present_intent(const LogPoint& durable) const {
+    const bool is_open = cover_ > applied_.position.lsn && target_.position.lsn == cover_;
+    return {.done = applied_, .target = is_open ? target_ : applied_, .durable = durable};
+}
+
+// During the replay after a power failure, no target of this boot bounds the database.
 Status Applier::set_bounded(bool bounded) {
     if (intent_.bounded() == bounded || syncing_) return ok_status();
-    const bool is_open = cover_ > applied_.position.lsn;
-    if (is_open && (waits_for_ || target_.position.lsn != cover_)) return ok_status();
+    const Intent intent = present_intent(durable_);
+    if (intent.target.position.lsn < cover_) return ok_status();
     intent_.set_bounded(bounded);
-    Status written = intent_.write(
-        {.done = applied_, .target = is_open ? target_ : applied_, .durable = durable_}, true);
+    Status written = intent_.write(intent, true);
     if (!written) intent_.set_bounded(!bounded);
     return written;
 }
@@ -355,7 +359,7 @@ Status Applier::make_durable() {
     TANIST_TRY(check_sync(*handle_, handle_->sync_db()));
     TANIST_TRY(intent_.set_fsync_failed(false));
     if (durable_ == applied_) return ok_status();
-    TANIST_TRY(intent_.write(Intent::at(applied_, applied_), true));
+    TANIST_TRY(intent_.write(present_intent(applied_), true));
     durable_ = applied_;
     recent_.save(applied_);
     return ok_status();
@@ -388,7 +392,7 @@ Status Applier::settle(bool may_step) {
     const Status emptied = writer_.empty_wal(Nanos(0));
     if (!emptied && emptied.error().code != Errc::busy) return emptied;
     settled_ = applied_;
-    return intent_.write_at_rest(Intent::at(applied_, durable_), false);
+    return intent_.write_at_rest(present_intent(durable_), false);
 }
 
 }  // namespace tanist

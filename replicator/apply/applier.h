@@ -110,6 +110,7 @@ class Applier {
     // `step_bytes`: see write_back_step(); 0: SQLite does the whole checkpoint.
     Status checkpoint_if_longer_than(uint32_t frames, uint64_t step_bytes = kWriteBackStepBytes);
     Status take_install_back();
+    Intent present_intent(const LogPoint& durable) const;
     Status check_sync(SqliteHandle& database, Status outcome);
 
     IntentFile& intent_;
