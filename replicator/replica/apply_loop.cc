@@ -140,6 +140,11 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
         if (shared_.layout.is_group()) TANIST_TRY(doubt_files(shared_.layout));
         return begin_anew("is newer than " + shared_.layout.directory);
     }
+    // A replay up to the log's end would put older pages among those of the lost commits.
+    const Lsn end = shared_.log->end().position.lsn;
+    if (last.boot != intent_.boot() && last.durable.position.lsn <= end &&
+        end < last.target.position.lsn)
+        return begin_anew("may have commits that its log has lost");
     const bool was_written = outside_.found_at_start(**database, last.done.position.lsn);
     const bool same_boot = last.boot == intent_.boot();
     const LogPoint& at = same_boot ? last.done : last.durable;

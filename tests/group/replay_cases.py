@@ -15,3 +15,15 @@ def a_held_replica_forgets_no_failed_commit_whose_frames_are_written(lab):
         lab.stop('b'), lab.kill('a'), lab.cut_power('b')
     start(lab, 'b')
     assert (flag(B), lab.must('status', B)['position']) in [(5, '1:3'), (6, '1:4')]
+
+
+@case
+def a_replay_from_a_log_without_its_end_mixes_no_states(lab):
+    db = idle_pair(lab)
+    db.executescript("UPDATE u SET v = 6; INSERT INTO ballast VALUES(1); BEGIN; UPDATE u SET v = 7; INSERT INTO t VALUES('last commit'); COMMIT")
+    eventually(lambda: flag(B) == 7), lab.kill('b'), sync(B + '-tanist/intent', B + '-wal'), lab.kill('a'), lab.cut_power('b')
+    for path in map(pathlib.Path, glob.glob(B + '-tanist/log/*.log')):
+        path.write_bytes(path.read_bytes().replace(b'last commit', b'lost commit'))
+    start(lab, 'b')
+    assert (flag(B), values(B)) == (7, [1, 2, 'last commit']) and 'its log has lost' in lab.problems(B)
+    start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 3), become_equal('a', 'b')
