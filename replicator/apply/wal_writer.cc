@@ -349,6 +349,14 @@ Status WalWriter::renew_cache(Nanos patience) {
     return wal.write_again(UINT64_MAX);
 }
 
+Status WalWriter::cut_unused_frames() {
+    const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now()));
+    const Held write(handle_, kLockWrite, 1);
+    const uint64_t used = wal_frame_offset(header.max_frame + 1, header.page_bytes);
+    if (TANIST_TRY(stat_path(handle_.path() + "-wal")).bytes <= used) return ok_status();
+    return handle_.truncate_wal(used);
+}
+
 Status WalWriter::empty_wal(Nanos patience) {
     const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now() + patience));
     const Held write(handle_, kLockWrite, 1);

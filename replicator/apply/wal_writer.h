@@ -99,6 +99,8 @@ class WalWriter {
     // If all of the WAL is written back and no reader uses it, truncates it to zero bytes. The
     // database file alone is then the database.
     Status empty_wal(Nanos patience);
+    // Frees the room of the frames that a failed commit has left.
+    Status cut_unused_frames();
     // After a failed sync of the WAL or the file. Writes the WAL again as it is, and has the next
     // checkpoint copy all of it. Syncs nothing, and waits for no reader. corrupt: a frame is lost.
     Status write_again(Nanos patience);

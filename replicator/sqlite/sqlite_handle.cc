@@ -488,8 +488,8 @@ Status SqliteHandle::write_wal(uint64_t offset, ByteView bytes) {
     return ok_status();
 }
 
-Status SqliteHandle::truncate_wal() {
-    const int rc = wal_file_->pMethods->xTruncate(wal_file_, 0);
+Status SqliteHandle::truncate_wal(uint64_t bytes) {
+    const int rc = wal_file_->pMethods->xTruncate(wal_file_, static_cast<sqlite3_int64>(bytes));
     if (rc != SQLITE_OK) return error_of(rc, path_ + "-wal: truncate");
     return ok_status();
 }

@@ -116,9 +116,9 @@ class SqliteHandle {
     // The WAL file.
     Result<size_t> read_wal(uint64_t offset, MutableBytes out);
     Status write_wal(uint64_t offset, ByteView bytes);  // any length; split internally
-    // Truncates the WAL to 0 bytes. Requires: WRITE, CHECKPOINT and READ1..4, and a restarted
-    // wal-index.
-    Status truncate_wal();
+    // Requires: WRITE. To cut frames that the wal-index has had: also CHECKPOINT and READ1..4, and
+    // a restarted wal-index.
+    Status truncate_wal(uint64_t bytes = 0);
     Status sync_wal();
     Status sync_db();
     // True if one of these two, or the sync of a checkpoint, has failed since the last call.

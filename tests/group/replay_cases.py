@@ -27,3 +27,15 @@ def a_replay_from_a_log_without_its_end_mixes_no_states(lab):
     start(lab, 'b')
     assert (flag(B), values(B)) == (7, [1, 2, 'last commit']) and 'its log has lost' in lab.problems(B)
     start(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 3), become_equal('a', 'b')
+
+
+@case
+def a_replay_that_lacks_room_leaves_the_database_readable_and_waits(lab):
+    db = idle_pair(lab)
+    with lab.write_lock(B):
+        db.executescript('INSERT INTO ballast VALUES(randomblob(1000000));' * 12), insert(db, 3), insert(db, 4), lab.kill('b')
+    with full_disk('b'):
+        os.truncate('b/filler', os.path.getsize('b/filler') - (4 << 20)), sync('-f', 'b'), lab.cut_power('b')
+        lab.spawn_on('b', [lab.build + '/tanistd', '--listen', lab.endpoint('b'), '--db', B], 'b.log')
+        eventually(lambda: 'replay after a crash' in open('b.log').read()), shows(B, 1, 2)
+    shows(B, 1, 2, 3, 4)
