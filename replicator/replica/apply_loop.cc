@@ -224,8 +224,15 @@ void ApplyLoop::maintain_database(bool idle) {
     if ((!untouched || compares_all_) && happened->empty()) {
         const auto extent = std::exchange(compares_all_, false) ? RecentPages::Extent::all
                                                                 : RecentPages::Extent::sample;
-        happened = why_not_ours(applier_->handle(), applier_->recent_pages(),
-                                {database_.inode, intent_written_ns(), extent});
+        DatabaseNote note{database_.inode, intent_written_ns(), extent};
+        if (applier_->waits_for()) {
+            note.is_in_range = [this](uint32_t page_bytes) {
+                return RecentPages::is_between(shared_.layout.recent_pages(), *reader_,
+                                               applier_->applied(), applier_->cover(),
+                                               applier_->handle(), page_bytes);
+            };
+        }
+        happened = why_not_ours(applier_->handle(), applier_->recent_pages(), note);
     }
     if (!happened || happened->empty()) {
         if (happened && found) database_ = *found;

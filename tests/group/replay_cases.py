@@ -39,3 +39,11 @@ def a_replay_that_lacks_room_leaves_the_database_readable_and_waits(lab):
         lab.spawn_on('b', [lab.build + '/tanistd', '--listen', lab.endpoint('b'), '--db', B], 'b.log')
         eventually(lambda: 'replay after a crash' in open('b.log').read()), shows(B, 1, 2)
     shows(B, 1, 2, 3, 4)
+
+
+@case
+def a_readers_checkpoint_while_the_replay_waits_is_no_restore(lab):
+    db = idle_pair(lab)
+    db.execute('VACUUM'), insert(db, 3), shows(B, 1, 2, 3), cut_with_the_wal_on_the_disk(lab), start(lab, 'b')
+    run(B, 'PRAGMA wal_checkpoint(TRUNCATE)'), time.sleep(2.5)  # the daemon looks each second, and a good look leaves no trace
+    lab.fail_over('a', B), shows(B, 1, 2, 3)
