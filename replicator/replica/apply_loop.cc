@@ -497,7 +497,7 @@ void ApplyLoop::applied_to(const LogPoint& point) {
     shared_.control->applied_lsn.store(point.position.lsn.value, std::memory_order_relaxed);
     shared_.control->applied_epoch.store(point.position.epoch.value);
     shared_.keep_from_lsn.store(applier_ ? applier_->durable().position.lsn.value : 0);
-    shared_.may_show_all.store(applier_ && applier_->waits_for());
+    shared_.replay_lsn.store(applier_ && applier_->waits_for() ? applier_->cover().value : 0);
     shared_.control->captured_tick.fetch_add(1);
     futex_wake_all(&shared_.control->captured_tick);
 }

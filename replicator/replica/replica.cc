@@ -274,7 +274,7 @@ Result<LogPoint> Replica::point_at(Lsn lsn) const { return state_->shared.point_
 
 bool Replica::hides_records() const {
     const failover::LogState log = log_state();
-    return log.whole && log.applied < log.end.position.lsn && !state_->shared.may_show_all.load();
+    return log.whole && log.applied < log.end.position.lsn && state_->shared.replay_lsn.load() == 0;
 }
 
 bool Replica::had_all() const { return state_->shared.had_all.load(); }

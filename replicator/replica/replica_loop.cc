@@ -394,7 +394,8 @@ void ReplicaLoop::act(receiver_action::Alarm& action) {
 void ReplicaLoop::publish_stalls(bool is_whole, Instant now) {
     ControlBlock& block = *shared_.control;
     const Lsn all = appliable(Lsn(shared_.durable_lsn.load()), Lsn(shared_.committed_lsn.load()));
-    const Lsn due = is_whole && !shared_.held.load() ? all : Lsn(0);
+    const bool waits = shared_.held.load() || all.value < shared_.replay_lsn.load();
+    const Lsn due = is_whole && !waits ? all : Lsn(0);
     const Nanos waited = apply_stall_.step(block.applied_lsn.load(), due.value, now);
     const Nanos delay(block.apply_delay_ns.load() / 100 * 101);  // ApplyDelay rounds up
     const Nanos apply = std::max(waited - delay, Nanos(0));

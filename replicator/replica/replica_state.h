@@ -93,9 +93,9 @@ struct ReplicaShared {
     std::atomic<bool> fsync_failed{false};      // apply writes: see Intent
     std::atomic<bool> unreadable{false};        // apply writes: the database has a bad block
     std::atomic<bool> damaged{false};           // apply writes: see ReplicaCondition::Data
-    std::atomic<bool> may_show_all{false};      // apply writes: see Applier::waits_for()
-    std::atomic<bool> promoted{false};          // apply the whole log, settled or not
-    std::atomic<bool> differs{false};           // see status/differences.h
+    std::atomic<uint64_t> replay_lsn{0};  // apply writes: its cover while Applier::waits_for()
+    std::atomic<bool> promoted{false};    // apply the whole log, settled or not
+    std::atomic<bool> differs{false};     // see status/differences.h
     void set_differs(bool found);
     void refresh_differs();                 // repeats a failed write, and follows the files
     std::atomic<bool> held{false};          // apply nothing, by order of an operator
