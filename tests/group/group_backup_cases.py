@@ -126,3 +126,23 @@ def restore_if_missing_logs_the_database_whose_commits_were_not_packed(lab):
         lab.wait_archived('a'), lab.kill('a', 'b')
     shutil.rmtree('a'), shutil.rmtree('b'), os.mkdir('a'), lab.daemon('a/', *RESTORES), shows('a/x.db', 1)
     assert 'x.db may lack changes' in open('a/.log').read()
+
+
+@case
+def a_file_that_a_new_daemon_cannot_check_causes_no_commit(lab):
+    create('a/x.db', 1), lab.cluster(), (end := lab.must('status', 'a')['log']['end'])
+    with stock('a/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), lab.stop('a'), lab.start('a')
+        eventually(lambda: lab.databases('a')['with_problem'])
+    eventually(lambda: not lab.databases('a')['pending'])
+    assert lab.must('status', 'a')['log']['end'] == end
+
+
+@case
+def a_locked_file_on_a_full_disk_puts_no_other_database_in_doubt(lab):
+    lab.small_disk('a'), create('a/x.db', 1), create('a/y.db', 1), lab.cluster(), lab.stop('a'), lab.start('a'), lab.streams('a')
+    with stock('a/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t')
+        with full_disk('a'):
+            os.utime('a/x.db'), eventually(lambda: lab.databases('a')['with_problem'])
+            assert 'y.db' not in str(lab.tanist('backup', 'a', 'out'))

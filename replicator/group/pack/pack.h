@@ -95,6 +95,7 @@ class Pack {
     const std::string& path() const { return handle_->path(); }
     Status begin_read();  // version: the database is not a pack of this format
     Status begin_write();
+    bool has_changes() const { return transaction_ != 0; }  // of named files, since begin_write()
     Status commit();
     Status sync() { return handle_->sync_wal(); }
     uint64_t wal_generation();  // see shm/failed_wal_sync.h; 0: it is empty, or restarts

@@ -4,6 +4,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/group/packer/packer.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/shm/group/unpacked_files.h"
 
 namespace tanist {
@@ -11,6 +12,7 @@ namespace {
 
 constexpr Nanos kUnpackedCountsAfter = 250ms;  // without a long job
 constexpr Nanos kUnpackedPauseForEach = 20us;
+constexpr uint64_t kRoomForList = 1u << 20;  // a failed commit would take the whole round back
 
 WalMoment end_of(const WalIndexHeader& wal) {
     return {wal.change, wal.salt.salt1, wal.salt.salt2, wal.max_frame};
@@ -72,16 +74,21 @@ Status Packer::record_unpacked() {
     for (const auto& [name, since] : unpacked_.files) {
         if (still_waits(name)) add(name, since);
     }
+    list.has_more = unpacked_.has_more && list.files.size() == UnpackedChanges::kFilesMax;
+    // A commit of its own may diverge, so a file that is only unchecked waits for another one.
+    const bool commits_anyway = pack_->has_changes();
     const auto add_if_late = [&](const std::string& name, const Work& work) {
         const Nanos waited = now - work.pending_since;
-        if (waited >= kReportAfter && waits(name, work) && check_name(name))
+        const bool counts = commits_anyway || work.reported_since.ns != 0;
+        if (waited >= kReportAfter && counts && waits(name, work) && check_name(name))
             add(name, unix_now_ns() - waited.count());
     };
     for (const auto& [name, work] : active_) add_if_late(*name, *work);
     for (auto one = resting_changes_.begin(); one != resting_changes_.end() && !list.has_more;
          ++one)
         add_if_late(*one->second, work_.at(*one->second));
-    if (list == unpacked_) return ok_status();
+    if (list == unpacked_ || (!commits_anyway && !check_room("", kRoomForList, layout_.root())))
+        return ok_status();
     unpacked_ = std::move(list);
     return pack_->set_unpacked(unpacked_);
 }
