@@ -50,9 +50,10 @@ std::string say_databases(const std::map<std::string, std::string>& reasons) {
 
 Result<CopyFindings> extract_copy(const GroupCopy& copy, const std::string& directory) {
     const std::string pack = directory + Layout::kPack;
-    const std::string unpacked = TANIST_TRY(describe_unpacked(linked_sqlite(), pack, copy.only));
+    const std::string unpacked = describe_unpacked(linked_sqlite(), pack, copy.only);
     const auto extracted = extract_all(linked_sqlite(), pack, directory, copy.only);
-    if (!extracted && !unpacked.empty())
+    if (!extracted && extracted.error().code == Errc::invalid &&
+        !unpacked.empty())  // it may be new
         return Error{extracted.error().code, extracted.error().message + "; " + unpacked};
     const std::vector<std::string> names = TANIST_TRY(extracted);
     std::map<std::string, std::string> moved;

@@ -408,10 +408,13 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
     return names;
 }
 
-Result<std::string> describe_unpacked(const SqliteApi& api, const std::string& pack,
-                                      const std::string& only) {
-    const auto opened = TANIST_TRY(Pack::open_to_read(api, pack));
-    const UnpackedChanges list = TANIST_TRY(opened->unpacked());
+std::string describe_unpacked(const SqliteApi& api, const std::string& pack,
+                              const std::string& only) {
+    const auto opened = Pack::open_to_read(api, pack);
+    const Result<UnpackedChanges> found = opened ? (*opened)->unpacked() : opened.error();
+    if (!found)
+        return "the pack does not tell whether it has all changes: " + found.error().message;
+    const UnpackedChanges& list = *found;
     std::string names;
     int64_t since_ns = INT64_MAX;
     for (const auto& [name, since] : list.files) {
@@ -430,7 +433,7 @@ Result<std::string> describe_unpacked(const SqliteApi& api, const std::string& p
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
     const Result<Patterns> patterns = patterns_in(api, pack);
     TANIST_TRY(patterns ? patterns->write(layout) : patterns.error());
-    if (const std::string late = TANIST_TRY(describe_unpacked(api, pack, "")); !late.empty())
+    if (const std::string late = describe_unpacked(api, pack, ""); !late.empty())
         note(NoteLevel::warning, "the restore may be incomplete", {{"reason", late}});
     // The files of the first try may be torn or written since. The packer saves those that differ.
     if (TANIST_TRY(is_there(layout.restoring()))) {

@@ -51,9 +51,9 @@ Status write_patterns_of_copy(const Patterns& patterns, const std::string& direc
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory, const std::string& only);
 // A sentence about the databases whose changes had waited long when the primary wrote this state of
-// the pack. `only`: as above. "": there is none.
-Result<std::string> describe_unpacked(const SqliteApi& api, const std::string& pack,
-                                      const std::string& only);
+// the pack. `only`: as above. "": there is none. An error only changes the sentence.
+std::string describe_unpacked(const SqliteApi& api, const std::string& pack,
+                              const std::string& only);
 // For a new primary whose pack comes from an archive, before the pack has its name. Writes the
 // patterns and the databases. A second try writes the missing ones, and leaves the others to the
 // packer, as a promotion does. make_pack() ends the restore.

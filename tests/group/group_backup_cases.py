@@ -146,3 +146,21 @@ def a_locked_file_on_a_full_disk_puts_no_other_database_in_doubt(lab):
         with full_disk('a'):
             os.utime('a/x.db'), eventually(lambda: lab.databases('a')['with_problem'])
             assert 'y.db' not in str(lab.tanist('backup', 'a', 'out'))
+
+
+def zero_first_leaf(pack, table):
+    with stock(pack, 'ro') as db:
+        page, = db.execute("SELECT pageno FROM dbstat WHERE name = ? AND pagetype = 'leaf' ORDER BY path", (table,)).fetchone()
+        size, = db.execute('PRAGMA page_size').fetchone()
+        last, = db.execute('SELECT name FROM files ORDER BY id DESC').fetchone()
+    with open(pack, 'r+b') as file:
+        file.seek((page - 1) * size), file.write(bytes(size))
+    return last.decode()
+
+
+@case
+def damage_at_the_list_of_unpacked_files_prevents_no_restore_of_another_database(lab):
+    create('a/x.db', 1, megabytes=1), create('a/y.db', 1, megabytes=1), lab.must('init', 'a'), (name := zero_first_leaf('a/.group', 'pages'))
+    lab.set('a', archive=lab.folder + '/archive'), lab.start('a')
+    eventually(lambda: 'does not tell' in str(lab.tanist('restore', 'archive', 'out', '--database', name)))
+    assert values('out') == [1]

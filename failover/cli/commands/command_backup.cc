@@ -130,10 +130,8 @@ std::string warning_of(const Layout& layout) {
     const Json status = status_document(node);
     std::string warning = why_differs(node, status, file ? file->name : "");
     add_clause(warning, why_copy_is_old(node, file, status));
-    if (file && path_exists(node.follows())) {
-        const Result<std::string> late = describe_unpacked(linked_sqlite(), node.db, file->name);
-        add_clause(warning, late ? *late : "the copy may be old: " + late.error().message);
-    }
+    if (file && path_exists(node.follows()))
+        add_clause(warning, describe_unpacked(linked_sqlite(), node.db, file->name));
     return warning;
 }
 
