@@ -354,7 +354,7 @@ Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout)
         // behind.
         std::erase_if(*names, [&](const std::string& name) {
             const Result<bool> marked = is_marked_file(api, layout.path_of(name));
-            return !marked || !*marked;
+            return marked && !*marked;
         });
         if (names->empty()) return ok_status();
     }

@@ -59,3 +59,11 @@ def a_replica_in_an_image_does_not_start_beside_a_reader_of_its_databases(lab):
         reader.execute('SELECT v FROM t').fetchall()
         assert 'x.db may be part of an image' in lab.refusal('--db', 'b/', '--listen', lab.endpoint('b'))
     lab.start('b'), run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)
+
+
+@case
+def init_drops_no_commit_of_a_locked_file_that_a_promotion_has_left_behind(lab):
+    pack_has_more_than_file(lab, lab.fail_over), shutil.rmtree('b/.group-tanist')
+    with stock('b/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t')
+        assert 'x.db differs' in str(lab.tanist('init', 'b'))
