@@ -13,6 +13,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
@@ -124,6 +125,15 @@ Status refuse_wals(const Layout& layout) {
     if (wals.empty()) return ok_status();
     return refused(layout.path_of(wals.front()) +
                    " may have later commits; put its database back, or move it away");
+}
+
+// The WAL may still have a mark.
+bool has_writable_header(const std::string& path) {
+    DatabaseHeader header;
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && file->read_exactly_at(0, header) &&
+           std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), header.begin()) &&
+           header[kWriteVersionAt] <= 2;  // SQLite writes no higher version
 }
 
 Status extract_named(Pack& pack, const std::string& name, const Extraction& how) {
@@ -321,6 +331,24 @@ Status refuse_databases(const Layout& layout, const std::optional<Patterns>& con
     return refused(layout.root() + " holds " + names.front() +
                    "; choose an empty directory, make it a primary with tanist "
                    "init, or a replica with --replace");
+}
+
+Status refuse_unmarked_databases(const SqliteApi& api, const Layout& layout,
+                                 const std::optional<Patterns>& configured) {
+    const Result<Patterns> packed = patterns_in(api, layout.db);
+    Patterns patterns = packed ? *packed : configured.value_or(Patterns());
+    if (configured) patterns = TANIST_TRY(patterns.with(*configured));
+    const std::vector<std::string> names = TANIST_TRY(list_files(layout, "", patterns));
+    for (const std::string& name : names) {
+        const std::string path = layout.path_of(name);
+        if (!patterns.match(name) || !refuse_own_node(path) || !has_writable_header(path) ||
+            TANIST_TRY(is_marked_file(api, path)))
+            continue;
+        return refused(path +
+                       " is no file of a replica, and may be in use; --replace sets it aside, and "
+                       "tanist init makes this directory a primary");
+    }
+    return ok_status();
 }
 
 Status refuse_pack_with_missing_file(const SqliteApi& api, const Layout& layout) {

@@ -37,6 +37,9 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
 // refused: the directory has a database that a replica or a restore would displace.
 Status refuse_databases(const Layout& layout, const std::optional<Patterns>& configured = {});
+// The same beside a replica's pack, whose own databases have the read-only mark.
+Status refuse_unmarked_databases(const SqliteApi& api, const Layout& layout,
+                                 const std::optional<Patterns>& configured);
 
 // refused: the pack has a database whose file is missing. A new primary would delete it.
 Status refuse_pack_with_missing_file(const SqliteApi& api, const Layout& layout);

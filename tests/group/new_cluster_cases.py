@@ -67,3 +67,19 @@ def init_drops_no_commit_of_a_locked_file_that_a_promotion_has_left_behind(lab):
     with stock('b/x.db') as reader:
         reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t')
         assert 'x.db differs' in str(lab.tanist('init', 'b'))
+
+
+def leave_replica_of_subdirectory(lab):
+    os.makedirs('a/t'), create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db'), lab.cluster(), lab.stop('b'), shutil.rmtree('b/.group-tanist')
+
+
+@case
+def a_left_pack_tells_which_databases_a_replica_would_replace(lab):
+    leave_replica_of_subdirectory(lab), insert(db := lab.connect('b/t/x.db'), 99), db.close()
+    assert 't/x.db is no file of a replica' in lab.refusal('--db', 'b/', '--listen', lab.endpoint('b'))
+
+
+@case
+def files_that_a_replica_leaves_alone_need_no_replace(lab):
+    leave_replica_of_subdirectory(lab), create('b/local.db', 5), pathlib.Path('b/t/Thumbs.db').write_text('x' * 5000)
+    lab.start('b'), run('a/t/x.db', 'INSERT INTO t VALUES(2)'), shows('b/t/x.db', 1, 2)

@@ -48,21 +48,6 @@ Status check_endpoints(const Layout& layout, const Settings& settings) {
     return ok_status();
 }
 
-// A replica's pack may be left beside databases that programs have written since.
-Status refuse_unmarked_databases(const Layout& layout, const std::optional<Patterns>& patterns) {
-    const std::vector<std::string> names =
-        TANIST_TRY(list_files(layout, "", patterns.value_or(Patterns())));
-    for (const std::string& name : names) {
-        const std::string path = layout.path_of(name);
-        if (is_missing_or_empty(path) || TANIST_TRY(is_marked_file(linked_sqlite(), path)))
-            continue;
-        return refused(path +
-                       " is no file of a replica, and may be in use; --replace sets it aside, and "
-                       "tanist init makes this directory a primary");
-    }
-    return ok_status();
-}
-
 // A copy of a replica, and an unchanged restored file, need no `replace`.
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {
@@ -70,7 +55,7 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
     const bool may_replace = replace || TANIST_TRY(holds_replica(layout.db));
     if (patterns && may_replace) TANIST_TRY(check_directories_of(layout, *patterns));
     if (layout.is_group() && !replace)
-        TANIST_TRY(may_replace ? refuse_unmarked_databases(layout, patterns)
+        TANIST_TRY(may_replace ? refuse_unmarked_databases(linked_sqlite(), layout, patterns)
                                : refuse_databases(layout, patterns));
     NodeFile node = TANIST_TRY(set_up_replica(layout, may_replace));
     // The extension then refuses writes to these files before the first sync, too.
