@@ -66,7 +66,11 @@ Status leave_image_layer(const Layout& layout, Role role, const ListFiles& list)
         TANIST_TRY(copy_from_image(layout.db));
         const std::vector<std::string> names =
             TANIST_TRY(layout.is_group() ? list(layout) : std::vector<std::string>());
-        for (const std::string& name : names) TANIST_TRY(copy_from_image(layout.path_of(name)));
+        for (const std::string& name : names) {
+            // A reader that comes too early makes an empty file.
+            if (!is_missing_or_empty(layout.path_of(name)))
+                TANIST_TRY(copy_from_image(layout.path_of(name)));
+        }
     }
     TANIST_TRY(layer.truncate(0));
     return layer.write_at_durably(0, view_of(birth));

@@ -83,3 +83,11 @@ def a_left_pack_tells_which_databases_a_replica_would_replace(lab):
 def files_that_a_replica_leaves_alone_need_no_replace(lab):
     leave_replica_of_subdirectory(lab), create('b/local.db', 5), pathlib.Path('b/t/Thumbs.db').write_text('x' * 5000)
     lab.start('b'), run('a/t/x.db', 'INSERT INTO t VALUES(2)'), shows('b/t/x.db', 1, 2)
+
+
+@case
+def an_early_readers_empty_file_on_overlayfs_prevents_no_start(lab):
+    [os.mkdir(name, 0o700) for name in ('image', 'upper', 'work')], create('a/x.db', 1)
+    lab.mount('b', '-t', 'overlay', '-o', 'lowerdir=image,upperdir=upper,workdir=work', 'overlay')
+    with stock('b/x.db'):
+        lab.cluster(), shows('b/x.db', 1)
