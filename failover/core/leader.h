@@ -83,6 +83,8 @@ class Leader : NodePart {
     LeaderPhase phase() const { return phase_; }
     Epoch epoch() const { return active() ? epoch_ : Epoch(0); }
     const Policy& policy() const { return policy_; }
+    // True: a pause or its end is still being stored, and may take effect at any time.
+    bool changes_pause() const { return change_ != Change::none && next_.paused != policy_.paused; }
     Position committed() const { return committed_; }
     // For witnesses, which elect no log that ends before it. A rival may remove this leader, and
     // with it the only copy of its barrier.

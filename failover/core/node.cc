@@ -325,6 +325,7 @@ NodeView Node::view() const {
     view.suspect_voters = leader_.suspects();
     if (leader_.active()) view.unanswering_voters = leader_.unanswering();
     view.voters_not_storing = leader_.not_storing();
+    view.changes_pause = leader_.changes_pause();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;
     if (!leader_.active()) view.refusals = candidate_.refusals();

@@ -115,6 +115,7 @@ struct NodeView {
     std::vector<NodeKey> suspect_voters;      // as far as this leader knows
     std::vector<NodeKey> unanswering_voters;  // see Leader::unanswering()
     std::vector<NodeKey> voters_not_storing;  // see Leader::not_storing()
+    bool changes_pause = false;               // see Leader::changes_pause()
     bool suspect = false;
     bool lost_hard_state = false;
     std::map<NodeKey, RefuseReason> refusals;
