@@ -227,7 +227,8 @@ Status Handover::begin_pause(PendingCommand& begun) {
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
     if (view.policy.paused == pause) return ok_status();
-    TANIST_TRY(audit_begun(begun, ""));
+    audit_or_warn(site_.layout,
+                  {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun"});
     begun.give_up = boot_now() + kPausePatience;
     elections_.host()->post(failover::event::Pause{pause});
     return ok_status();

@@ -15,3 +15,23 @@ def a_pause_is_not_called_done_while_a_resume_waits(lab):
     lab.must('pause', 'a'), lab.kill('b'), os.symlink('/w/*/ballot', 'hangs')
     assert 'error' in lab.tanist('resume', 'a') and 'opposite command' in str(lab.tanist('pause', 'a'))
     os.remove('hangs'), eventually(lambda: not is_paused(lab, 'a')), lab.must('pause', 'a')
+
+
+def end_audit_at_a_block(node):
+    with open(node + '/.group-tanist/audit.log', 'a') as log:
+        log.write(' ' * (4085 - log.tell() % 4096) + '\n')
+
+
+@case
+def a_fence_on_a_full_disk_stops_writers(lab):
+    lab.small_disk('a'), create('a/x.db', 1), lab.cluster(), insert(db := lab.connect('a/x.db'), 2), end_audit_at_a_block('a')
+    with full_disk('a'):
+        said = lab.tanist('fence', 'a')
+    assert failure(db, 'INSERT INTO t VALUES(3)') == sqlite3.SQLITE_READONLY, said
+
+
+@case
+def a_pause_can_end_on_a_full_disk(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), end_audit_at_a_block('a')
+    with full_disk('a'):
+        lab.must('resume', 'a'), eventually(lambda: not is_paused(lab, 'b'))

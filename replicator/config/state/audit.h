@@ -9,6 +9,7 @@
 // program reads it back.
 //
 // Call audit() when the outcome is known. Promote, switchover, fence and pause also call it first.
+// A full disk may be the reason for a fence, a pause or its end, so those go on without their line.
 #pragma once
 
 #include <string>

@@ -17,8 +17,10 @@ Status append_line(const std::string& path, const std::string& line) {
     File file = TANIST_TRY(File::open(path, File::Mode::append));
     // The file may be a pipe to a collector. Block if the pipe is full, so that no line is dropped.
     ::fcntl(file.fd(), F_SETFL, O_APPEND);
-    if (::write(file.fd(), line.data(), line.size()) != std::ssize(line)) {
-        return Error{Errc::io, "cannot append to " + path + ": " + std::strerror(errno)};
+    if (const ssize_t done = ::write(file.fd(), line.data(), line.size());
+        done != std::ssize(line)) {
+        const char* why = done < 0 ? std::strerror(errno) : "there is no room for a whole line";
+        return Error{Errc::io, "cannot append to " + path + ": " + why};
     }
     // Records about an attack must survive a power failure.
     const bool is_pipe = ::lseek(file.fd(), 0, SEEK_CUR) < 0;

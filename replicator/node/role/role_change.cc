@@ -189,9 +189,7 @@ RoleChange::Fenced RoleChange::write_marks(Nanos patience) {
 Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits_session) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     const bool already = role_.file().role == Role::fenced && !role_.file().awaits_member;
-    if (!already) {
-        TANIST_TRY(audit(site_.layout, {who, "fence", site_.layout.db, "begun"}));
-    }
+    if (!already) audit_or_warn(site_.layout, {who, "fence", site_.layout.db, "begun"});
     if (role_.file().role != Role::fenced) site_.control->fence_lacks_mark.store(1);
     // Processes with the extension obey the control block at once, so set it first.
     role_.show(Role::fenced);
