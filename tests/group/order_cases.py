@@ -35,3 +35,12 @@ def a_pause_can_end_on_a_full_disk(lab):
     lab.small_disk('a'), elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), end_audit_at_a_block('a')
     with full_disk('a'):
         lab.must('resume', 'a'), eventually(lambda: not is_paused(lab, 'b'))
+
+
+@case
+def a_voter_writes_its_fence_when_there_is_room_and_keeps_it_across_a_kill(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a')
+    with full_disk('a'):
+        assert 'keeps trying' in str(lab.tanist('fence', 'a'))
+    eventually(lambda: is_read_only('a/x.db')), lab.kill('a'), lab.start('a')
+    assert lab.must('status', 'a')['role'] == 'fenced' and why_not_opened(lab, 'a/x.db')

@@ -19,8 +19,8 @@ namespace tanist {
 namespace {
 
 constexpr const char* kFenceIsUnwritten =
-    "a fence could not be written, and stops only writes through the extension; run `tanist fence` "
-    "again, or `tanist unfence`";
+    "a fence could not be written, and stops only writes through the extension; the daemon keeps "
+    "trying, so do not restart it; to end the fence, run `tanist unfence`";
 
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
@@ -143,13 +143,14 @@ void RoleChange::maintain() {
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
     continue_opening();
-    if (role_.file().awaits_member && role_.engine() && !role_.engine()->superseded() &&
-        (unwritten_fence_ || is_followed_by_all(site_))) {
-        // The write ends `awaits_member`. Otherwise a restart would end an operator's fence, and
-        // each failed unfence would lift the mark for a moment.
+    const bool leads = role_.engine() && !role_.engine()->superseded();
+    if (leads && unwritten_fence_ == role_.file().epoch) {
+        if (fence_tries_.allows(boot_now())) complete_fence();
+    } else if (leads && role_.file().awaits_member && is_followed_by_all(site_)) {
+        // The write ends `awaits_member`. Otherwise each failed unfence would lift the mark for a
+        // moment.
         Status done = role_.write(role_.file());
-        if (done && !unwritten_fence_) done = unfence("tanistd", false);
-        if (done) forget_unwritten_fence();
+        if (done) done = unfence("tanistd", false);
         if (!done && std::exchange(fence_logged_, done.error().message) != done.error().message)
             note(NoteLevel::error, "the fence stays", {{"reason", fence_logged_}});
     }
@@ -213,6 +214,17 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
         awaits_session ? await_shipped(site_, engine) : engine.await_replicas(kRoleChangePatience);
     if (!shipped) done.unpacked = shipped.error().message;
     return done;
+}
+
+// Until the node file has the fence, a restart or an election may end it.
+void RoleChange::complete_fence() {
+    NodeFile next = role_.file();
+    const bool was_fenced = std::exchange(next.role, Role::fenced) == Role::fenced;
+    if (!role_.write(next)) return;  // the status has the problem
+    forget_unwritten_fence();
+    mark_fenced(0s);
+    note(NoteLevel::warning, "the fence is written now", {{"database", site_.layout.db}});
+    if (!was_fenced) role_.run_hook(HookEvent::fence, "", "operator", 0);
 }
 
 // The mark is a commit, too. If the log grows after a promotion has compared the logs, this node

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/node/role/running_role.h"
 #include "replicator/node/role/site.h"
@@ -93,6 +94,7 @@ class RoleChange {
     void await_capture();
     Status all_is_captured(WriteHold& hold);
     Result<std::unique_ptr<Log>> open_log() const;
+    void complete_fence();
     Status prepare_demotion(WriteHold& hold, bool hands_over);
     Status save_tail(const Divergence& found, bool& is_saved);
 
@@ -101,6 +103,7 @@ class RoleChange {
     bool mark_pending_ = false;  // fenced, but mark_fenced() has not finished
     // The epoch in which fence() closed the gate, and then could not write the node file.
     std::optional<Epoch> unwritten_fence_;
+    RateLimit fence_tries_{std::chrono::milliseconds(200)};
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
     bool demotion_due_ = false;
     Superseded successor_;  // of the last demote(); it counts while its epoch is the higher one
