@@ -277,6 +277,7 @@ void say_ready(const std::string& sentence) {
 // After a failed sync of the log, a new node continues from the state on the disk.
 int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_fd) {
     options.replace = false;
+    options.is_restart = true;
     options.check_start = ok_status;
     options.settings.listen = node->endpoints();  // with the ports chosen at the first bind
     options.settings.log_key = node->log_key();   // its file may be another one by now

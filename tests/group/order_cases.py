@@ -44,3 +44,13 @@ def a_voter_writes_its_fence_when_there_is_room_and_keeps_it_across_a_kill(lab):
         assert 'keeps trying' in str(lab.tanist('fence', 'a'))
     eventually(lambda: is_read_only('a/x.db')), lab.kill('a'), lab.start('a')
     assert lab.must('status', 'a')['role'] == 'fenced' and why_not_opened(lab, 'a/x.db')
+
+
+@case
+def a_manual_pause_outlasts_a_failed_sync(lab):
+    with lab.failing_disk(SYNC_FAILS='fails'):
+        create('a/x.db', 1), lab.must('init', 'a'), open('a/.group-tanist/tanist.toml', 'a').write('hand_over_on_stop = true\n'), lab.start('a')
+    lab.start('b'), lab.add('a', 'b'), lab.streams('a'), lab.must('pause', 'a'), open('fails', 'w').close()
+    failure(lab.waiting('a/x.db', timeout='2s'), 'INSERT INTO t VALUES(2)')
+    eventually(lambda: 'starts again' in open('a.log').read()), insert(lab.waiting('a/x.db'), 3), lab.streams('a'), lab.stop('a')
+    assert lab.must('status', 'b')['role'] == 'replica'

@@ -20,7 +20,8 @@ struct NodeOptions {
     Patterns patterns = {};  // of a group in --config
     bool replace = false;    // a new replica may overwrite a database that is not a replica
     bool has_config = false;
-    bool stands_in = false;  // no service: the extension or a command has started it
+    bool stands_in = false;   // no service: the extension or a command has started it
+    bool is_restart = false;  // within one process
     // Runs with ship.lock, before the start stores a setting or a consent.
     std::function<Status()> check_start = ok_status;
 };
