@@ -357,9 +357,10 @@ Result<std::string> tell_of_removal(const Layout& layout, const Member& removed)
 std::optional<MemberList> begin_removal(const Layout& layout, const Result<MemberList>& list,
                                         const std::string& node) {
     if (!list || !check_is_primary(layout)) return {};
-    if (find_member(list->nodes, node)) {
-        // A full disk must not keep a leaked key in the list.
-        static_cast<void>(replace_file(layout.untold(), encode_member_list(*list)));
+    if (const Result<Member> member = find_member(list->nodes, node)) {
+        // A full disk must not keep a leaked key in the list. An operator has no node to tell.
+        if (!is_operator(member->rights))
+            static_cast<void>(replace_file(layout.untold(), encode_member_list(*list)));
         return {};
     }
     const Result<Bytes> bytes = read_file(layout.untold(), kMemberListBytesMax);

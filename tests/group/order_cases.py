@@ -54,3 +54,10 @@ def a_manual_pause_outlasts_a_failed_sync(lab):
     failure(lab.waiting('a/x.db', timeout='2s'), 'INSERT INTO t VALUES(2)')
     eventually(lambda: 'starts again' in open('a.log').read()), insert(lab.waiting('a/x.db'), 3), lab.streams('a'), lab.stop('a')
     assert lab.must('status', 'b')['role'] == 'replica'
+
+
+@case
+def a_leaked_key_is_revoked_with_one_free_block(lab):
+    lab.small_disk('a'), keyed_cluster(lab), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - 4096), lab.must('members', 'remove', 'a', 'anna', '--force')
