@@ -27,14 +27,14 @@ def a_fence_on_a_full_disk_stops_writers(lab):
     lab.small_disk('a'), create('a/x.db', 1), lab.cluster(), insert(db := lab.connect('a/x.db'), 2), end_audit_at_a_block('a')
     with full_disk('a'):
         said = lab.tanist('fence', 'a')
-    assert failure(db, 'INSERT INTO t VALUES(3)') == sqlite3.SQLITE_READONLY, said
+    assert failure(db, 'INSERT INTO t VALUES(3)') & 0xff == sqlite3.SQLITE_READONLY, said
 
 
 @case
 def a_pause_can_end_on_a_full_disk(lab):
     lab.small_disk('a'), elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), end_audit_at_a_block('a')
     with full_disk('a'):
-        lab.must('resume', 'a'), eventually(lambda: not is_paused(lab, 'b'))
+        lab.tanist('resume', 'a'), eventually(lambda: lab.leader() != 'a')  # a may give its role up before it answers
 
 
 @case

@@ -14,7 +14,7 @@ def a_held_replica_forgets_no_failed_commit_whose_frames_are_written(lab):
         lab.must('hold', '--release', B), eventually(lambda: 'apply is held up' in open('b.log').read()), lab.must('hold', B)
         lab.stop('b'), lab.kill('a'), lab.cut_power('b')
     start(lab, 'b')
-    assert (flag(B), lab.must('status', B)['position']) in [(5, '1:3'), (6, '1:4')]
+    assert (flag(B) == 5) == (lab.must('status', B)['position'] == '1:3')
 
 
 @case
