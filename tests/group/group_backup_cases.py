@@ -164,3 +164,13 @@ def damage_at_the_list_of_unpacked_files_prevents_no_restore_of_another_database
     lab.set('a', archive=lab.folder + '/archive'), lab.start('a')
     eventually(lambda: 'does not tell' in str(lab.tanist('restore', 'archive', 'out', '--database', name)))
     assert values('out') == [1]
+
+
+@case
+def a_locked_file_puts_a_backup_in_doubt_only_after_its_first_commit(lab):
+    archived_pair(lab)
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), eventually(lambda: lab.databases('a')['with_problem'])
+        run('a/y.db', 'INSERT INTO t VALUES(2)'), shows('b/y.db', 1, 2)
+        assert lab.must('backup', 'b', 'first')['warning'] == ''
+        insert(db, 2), eventually(lambda: 'x.db may lack' in lab.must('backup', 'b', str(uuid.uuid4()))['warning'])

@@ -114,6 +114,7 @@ class Packer {
         bool is_second_name = false;  // at the last look; the deletion of the first one mends it
         bool has_left = false;        // since the last finished job; see awaits_events()
         bool overwritten = false;     // not by SQLite, since the last job
+        bool is_only_locked = false;  // the last try has failed, but has found no change
         bool has_former_wal = false;  // that was reported, since the last job
         File former_wal_lock;         // see refuse_former_wal()
         Instant touched_at;

@@ -411,6 +411,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     if (!draining_ && ledger_.get(name).marked == is_writable())
         TANIST_TRY(set_mark(name, view, !is_writable()));
     work.failing_since = {};
+    work.is_only_locked = false;
     work.broken_reads = work.damaged_tries = 0;
     work.overwritten &= work.changed;
     work.reported_since = work.pending_since = work.changed ? view.place().seen : Instant();
@@ -559,6 +560,10 @@ Status Packer::wait_for_write_back(const std::string& name, Work& work) {
 }
 
 void Packer::retry(const std::string& name, Work& work, const Error& error) {
+    const auto known = ledger_.files().find(name);
+    work.is_only_locked = work.view.is_exclusive() && known != ledger_.files().end() &&
+                          has_no_later_wal(work.view.path(), known->second.place) &&
+                          is_unchanged(work.view.path(), known->second.place);
     work.broken_reads += work.job.has_value();
     const PackedFile unfinished =
         work.job && work.job->is_new() ? work.job->file() : work.unfinished;

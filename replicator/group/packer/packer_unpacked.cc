@@ -79,14 +79,17 @@ Status Packer::record_unpacked() {
     const bool commits_anyway = pack_->has_changes();
     const auto add_if_late = [&](const std::string& name, const Work& work) {
         const Nanos waited = now - work.pending_since;
-        const bool counts = commits_anyway || work.reported_since.ns != 0;
-        if (waited >= kReportAfter && counts && waits(name, work) && check_name(name))
+        if (waited < kReportAfter || (work.is_only_locked && !work.job)) return;
+        if ((commits_anyway || work.reported_since.ns != 0) && waits(name, work) &&
+            check_name(name))
             add(name, unix_now_ns() - waited.count());
     };
     for (const auto& [name, work] : active_) add_if_late(*name, *work);
-    for (auto one = resting_changes_.begin(); one != resting_changes_.end() && !list.has_more;
-         ++one)
-        add_if_late(*one->second, work_.at(*one->second));
+    // Thousands of files may rest, and must not slow each round.
+    auto resting = resting_changes_.begin();
+    for (size_t i = 0; i <= UnpackedChanges::kFilesMax && resting != resting_changes_.end();
+         ++i, ++resting)
+        add_if_late(*resting->second, work_.at(*resting->second));
     if (list == unpacked_ || (!commits_anyway && !check_room("", kRoomForList, layout_.root())))
         return ok_status();
     unpacked_ = std::move(list);
