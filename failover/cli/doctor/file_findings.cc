@@ -1,5 +1,6 @@
 #include "failover/cli/doctor/findings.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
@@ -32,6 +33,33 @@ void find_checksums(const Layout& layout, const std::vector<std::string>& names,
         std::erase_if(findings, [&](auto& one) { return one.sentence == checksums_at_risk(name); });
     findings.warns("checksums", checksums_at_risk(say_names(found)),
                    "if reads fail with SQLITE_IOERR_DATA, do not load cksumvfs");
+}
+
+// For a single database, these stop the set-up. In a group, the other databases go on.
+void find_unusable(const Layout& group, const std::vector<std::string>& names, Findings& findings) {
+    NameSet directories, foreign;
+    for (const std::string& name : names) {
+        const std::string path = group.path_of(name);
+        directories.insert(directory_part(name));
+        if (const std::string why = why_commits_are_hidden(path); !why.empty())
+            findings.fails("side files", why, "as it says");
+        const Result<FileStat> found = stat_path(path);
+        if (found && found->bytes >= limits::kPageBytesMin && !read_header(path) &&
+            File::open_unchecked(path, File::Mode::read) && !path_exists(Layout(path).node()))
+            foreign.insert(name);
+    }
+    directories.erase("");  // the pack is there
+    for (const std::string& directory : directories) {
+        if (const std::string why = why_file_system_is_unsafe(group.path_of(directory));
+            !why.empty())
+            findings.fails("file system", why, "move its databases to a local file system");
+    }
+    if (foreign.empty()) return;
+    findings.warns(
+        "group",
+        "these files are encrypted or are no SQLite databases, and are not replicated: " +
+            say_names(foreign),
+        "move them out of the patterns");
 }
 
 // A last close, or a commit with a rollback journal, has that lock only for a moment.
@@ -96,6 +124,7 @@ void find_files(const Layout& layout, const std::string& only, Findings& finding
     }
     find_checksums(layout, names, findings);
     if (!layout.is_group()) return;
+    find_unusable(layout, names, findings);
     find_exclusive_locks(layout, names, findings);
     find_unmatched(layout, findings);
 }

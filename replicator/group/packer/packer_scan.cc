@@ -3,6 +3,7 @@
 
 #include "replicator/group/mounts.h"
 #include "replicator/group/packer/packer.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 
@@ -18,6 +19,13 @@ Result<DirectoryId> identify(const Layout& layout, const std::string& directory)
     std::string birth = birth_of(path);
     std::string volume = TANIST_TRY(volume_of(path));
     return DirectoryId{std::move(birth), std::move(volume)};
+}
+
+// No event tells of another machine's commits. Those of this machine still replicate.
+Status check_file_system(const Layout& layout, const std::string& directory) {
+    if (directory.empty() || !path_exists(layout.path_of(directory))) return ok_status();
+    const std::string why = why_file_system_is_unsafe(layout.path_of(directory));
+    return why.empty() ? ok_status() : invalid(why);
 }
 
 }  // namespace
@@ -92,6 +100,9 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         if (listed) listed = marked;
         lookups_.record_disk(directory);
         ledger_.set_problem("./" + directory, listed);
+        if (accepted)
+            ledger_.set_problem(".file system of " + directory,
+                                check_file_system(layout_, directory));
         if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + kScanInTrouble);
         // No event has told of a directory that has left or come back, or that has no watch.
         if (trouble != ledger_.problem_of("./" + directory) || (!listed && accepted)) {

@@ -1,0 +1,40 @@
+"""What is checked of a single database's place is checked of a group's databases, too."""
+import shutil
+
+from groups import *
+
+
+def fuse(lab, folder, point):
+    if not MAY_MOUNT or not shutil.which('bindfs'):
+        raise Skipped('it must mount a file system with bindfs')
+    os.makedirs(folder, 0o700, exist_ok=True), os.makedirs(point, 0o700), lab.disks.add(point)
+    lab.spawn(['bindfs', '-f', folder, point], 'bindfs.log')
+    eventually(lambda: os.path.ismount(point))
+
+
+def failed(lab, target):
+    return str([one for one in lab.must('doctor', target)['findings'] if one['level'] == 'fail'])
+
+
+def init_below(lab):
+    create('a/eu/x.db', 1)
+    return str(lab.must('init', 'a', '--pattern', 'eu/*.db')['warnings'])
+
+
+@case
+def init_and_the_primary_name_a_subdirectory_on_fuse(lab):
+    fuse(lab, 'store', 'a/eu')
+    assert 'FUSE' in init_below(lab)
+    lab.start('a'), eventually(lambda: 'FUSE' in lab.problems('a'))
+
+
+@case
+def the_doctor_of_a_replica_names_a_subdirectory_on_fuse(lab):
+    os.mkdir('a/eu'), init_below(lab), fuse(lab, 'store', 'b/eu'), lab.cluster()
+    assert 'FUSE' in failed(lab, 'b')
+
+
+@case
+def init_names_an_encrypted_database_and_one_with_the_index_of_turso(lab):
+    os.mkdir('a/eu'), pathlib.Path('a/eu/secret.db').write_bytes(os.urandom(8192)), pathlib.Path('a/eu/x.db-tshm').touch()
+    assert 'secret.db' in (warnings := init_below(lab)) and 'Turso' in warnings
