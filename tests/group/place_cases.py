@@ -38,3 +38,18 @@ def the_doctor_of_a_replica_names_a_subdirectory_on_fuse(lab):
 def init_names_an_encrypted_database_and_one_with_the_index_of_turso(lab):
     os.mkdir('a/eu'), pathlib.Path('a/eu/secret.db').write_bytes(os.urandom(8192)), pathlib.Path('a/eu/x.db-tshm').touch()
     assert 'secret.db' in (warnings := init_below(lab)) and 'Turso' in warnings
+
+
+@case
+def the_doctor_names_a_full_or_read_only_disk_below_the_group(lab):
+    lab.small_disk('a/eu'), init_below(lab)
+    with full_disk('a/eu'):
+        assert 'free in' in failed(lab, 'a')
+    subprocess.run(['mount', '-o', 'remount,ro', 'a/eu'], check=True)
+    assert 'read-only' in failed(lab, 'a')
+
+
+@case
+def the_doctor_names_a_literal_uri_in_a_group(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), shutil.copy('a/x.db', 'a/file:x.db?vfs=tanist')
+    assert 'let that program open x.db' in failed(lab, 'a')

@@ -3,6 +3,7 @@
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/output.h"
 #include "replicator/base/text/printable.h"
+#include "replicator/config/patterns.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/disk.h"
 #include "replicator/process/file_watch.h"
@@ -77,18 +78,40 @@ void find_space(const Layout& layout, Findings& findings) {
 }
 
 // Finds files that a program created because it did not let SQLite read a URI.
-void find_literal_uris(const Layout& layout, Findings& findings) {
-    const std::string directory = directory_of(layout.db);
-    const std::string stem = "file:" + fs::path(layout.db).filename().string() + "?";
+void find_literal_uris(const Layout& layout, const std::string& directory, Findings& findings) {
+    const std::string stem = layout.is_group() ? "file:" : "file:" + base_name(layout.db) + "?";
     Result<std::vector<std::string>> names = list_directory(directory);
     if (!names) return;
     for (const std::string& name : *names) {
-        if (!name.starts_with(stem) || name.ends_with("-wal") || name.ends_with("-shm")) continue;
+        const size_t query = name.find('?');
+        if (!name.starts_with(stem) || query == std::string::npos || name.ends_with("-wal") ||
+            name.ends_with("-shm"))
+            continue;
+        const std::string meant = layout.is_group() ? name.substr(5, query - 5) : layout.db;
         findings.fails("URI",
                        "a program that does not read URIs wrote to a file named \"" + name +
                            "\" and not to the database",
-                       "let that program open " + layout.db +
+                       "let that program open " + meant +
                            " without parameters, and check that file's contents");
+    }
+}
+
+// A group's subdirectories may lie on other disks than its pack.
+void find_subdirectories(const Layout& layout, Findings& findings) {
+    const Result<Patterns> patterns = Patterns::read(layout);
+    const Result<FileStat> root = stat_path(layout.root());
+    if (!patterns || !root) return;  // other findings report that
+    std::set<uint64_t> devices{root->device};
+    for (const std::string& below : patterns->directories()) {
+        const std::string directory = layout.path_of(below);
+        const Result<FileStat> found = stat_path(directory);
+        if (below.empty() || !found) continue;
+        find_literal_uris(layout, directory, findings);
+        if (is_mounted_read_only(directory))
+            findings.fails("directory", directory + " is on a read-only file system", kMountAgain);
+        if (!devices.insert(found->device).second) continue;
+        if (const Result<uint64_t> free = free_bytes(directory); free && *free < kFreeBytesLeast)
+            findings.fails("disk space", say_bytes(*free) + " free in " + directory, "make room");
     }
 }
 
@@ -104,7 +127,8 @@ void find_place(const Layout& layout, Findings& findings) {
     if (std::string hidden = why_commits_are_hidden(layout.db); !hidden.empty()) {
         findings.fails("side files", hidden, "as it says");
     }
-    find_literal_uris(layout, findings);
+    find_literal_uris(layout, directory_of(layout.db), findings);
+    if (layout.is_group()) find_subdirectories(layout, findings);
     find_directory(layout, findings);
     find_untrusted_files(layout, findings);
     find_space(layout, findings);
