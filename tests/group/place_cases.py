@@ -53,3 +53,9 @@ def the_doctor_names_a_full_or_read_only_disk_below_the_group(lab):
 def the_doctor_names_a_literal_uri_in_a_group(lab):
     create('a/x.db', 1), lab.must('init', 'a'), shutil.copy('a/x.db', 'a/file:x.db?vfs=tanist')
     assert 'let that program open x.db' in failed(lab, 'a')
+
+
+@case
+def a_seed_of_a_groups_replica_becomes_private(lab):
+    create('a/x.db', 1), os.mkdir('b'), shutil.copyfile('a/x.db', 'b/x.db'), os.chmod('b/x.db', 0o644), lab.start('b', '--replace')
+    assert os.stat('b/x.db').st_mode & 0o777 == 0o600
