@@ -269,9 +269,11 @@ Status Engine::State::open_archiver(const SqliteApi& api) {
 // Called before writes are allowed, so that no connection commits by an older rule.
 void Engine::State::publish_rule() {
     control->rule_of_file.store(commit_settings_hash(options.settings));
-    control->rule_follows_files.store(options.leave_when_idle);
+    // The last engine of this process may have taken a newer rule from the settings file.
+    const bool has_followed = control->rule_follows_files.exchange(options.leave_when_idle);
     if (options.elected) control->degraded.store(0);
-    control.set_commit_rule(options.settings.commit, options.settings.max_lag);
+    if (!has_followed || !options.leave_when_idle || options.is_first_of_process)
+        control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     inherit_connection_rules(control, boot_now());
 }
 

@@ -33,6 +33,7 @@ struct EngineOptions {
     Patterns configured_patterns = {};  // see Packer
     bool stands_in = false;             // no service: the extension or a command has started it
     bool leave_when_idle = false;       // it stands in, and has no vote
+    bool is_first_of_process = true;    // otherwise `settings` may be outdated
     // The host lends its link and flock; null: the engine has its own. Must outlive the engine.
     RoleHost* host = nullptr;
     // Just promoted: see CaptureOptions. The engine then leaves the role in the control block as it

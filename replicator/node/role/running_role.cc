@@ -97,6 +97,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
         start.settings.commit = commit_policy_of(*config, start.settings.commit);
     start.stands_in = site_.options.stands_in;
     start.leave_when_idle = start.stands_in && !votes;
+    start.is_first_of_process = !std::exchange(has_had_engine_, true) && !site_.options.is_restart;
     start.host = &site_.host;
     start.database_is_at_log_end = database_is_at_log_end;
     start.database_has_log = was_cut_short();

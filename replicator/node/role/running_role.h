@@ -93,7 +93,8 @@ class RunningRole {
 
   private:
     bool is_announced_ = true;
-    bool was_replica_ = false;      // at the last start of a role
+    bool was_replica_ = false;  // at the last start of a role
+    bool has_had_engine_ = false;
     bool may_be_outdated_ = false;  // after an error, the disk may have a newer file than file_
     // At most one is set.
     struct Running {

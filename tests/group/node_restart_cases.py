@@ -1,0 +1,26 @@
+"""What a daemon knows outlasts the restart of its node within the process, and nothing older comes back."""
+from groups import *
+from setting_cases import stand_in
+from voter_cases import voters
+
+TELL = 'echo $TANIST_EVENT >> {0}/told'
+
+
+def told():
+    return pathlib.Path('told').read_text().split()
+
+
+def starts_again(log):
+    return 'starts again' in open(log).read()
+
+
+@case
+def an_engine_that_starts_again_keeps_the_ack_of_the_file(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), os.mkdir('b'), lab.serve('b', '--db', 'b/x.db'), lab.must('members', 'add', 'a/x.db', lab.endpoint('b'))
+    with lab.failing_disk(SYNC_FAILS='fails'):
+        stand_in(lab, 'a/x.db')
+    insert(db := lab.connect('a/x.db'), 1), shows('b/x.db', 1), (log := pathlib.Path('a/x.db-tanist/engine.log'))
+    open('a/x.db-tanist/tanist.toml', 'a').write('ack = "durable:1"\nack_timeout = "200ms"\n')
+    eventually(lambda: 'have changed' in log.read_text()), lab.kill('b'), os.remove('a/x.db-tanist/tanist.toml'), open('fails', 'w').close()
+    eventually(lambda: failure(db, 'INSERT INTO t VALUES(2)') is None or log.read_text().count('engine runs') > 1)
+    assert starts_again(log) and failure(db, 'INSERT INTO t VALUES(3)')
