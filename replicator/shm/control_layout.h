@@ -425,8 +425,8 @@ struct ControlBlock {
 
     // The value of `confirmations` before any degrade. 0: the daemon is an older one.
     std::atomic<uint32_t> founded_confirmations;
-    std::atomic<uint32_t> never_degrades;  // 1: the voters were founded without `degrade`
-    uint8_t reserved6[4];
+    std::atomic<uint32_t> never_degrades;      // 1: the voters were founded without `degrade`
+    std::atomic<uint32_t> fence_is_unwritten;  // 1: the node file lacks an operator's fence
     ControlOutdated outdated[63];
     // Replica: the epoch of the record at applied_lsn; stored after that. 0: an older daemon.
     std::atomic<uint64_t> applied_epoch;

@@ -1,7 +1,7 @@
 """What a daemon knows outlasts the restart of its node within the process, and nothing older comes back."""
 from groups import *
 from setting_cases import stand_in
-from voter_cases import voters
+from voter_cases import elect
 
 TELL = 'echo $TANIST_EVENT >> {0}/told'
 
@@ -24,3 +24,13 @@ def an_engine_that_starts_again_keeps_the_ack_of_the_file(lab):
     eventually(lambda: 'have changed' in log.read_text()), lab.kill('b'), os.remove('a/x.db-tanist/tanist.toml'), open('fails', 'w').close()
     eventually(lambda: failure(db, 'INSERT INTO t VALUES(2)') is None or log.read_text().count('engine runs') > 1)
     assert starts_again(log) and failure(db, 'INSERT INTO t VALUES(3)')
+
+
+@case
+def a_voters_unwritten_fence_outlasts_a_kill_and_runs_its_hook(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), pathlib.Path('told').touch()
+    with full_disk('a'):
+        assert 'keeps trying' in str(lab.tanist('fence', 'a'))
+        lab.kill('a')
+    lab.start('a', '--on-fence', TELL.format(lab.folder)), eventually(told)
+    assert lab.must('status', 'a')['role'] == 'fenced' and is_read_only('a/x.db')

@@ -20,7 +20,7 @@ namespace {
 
 constexpr const char* kFenceIsUnwritten =
     "a fence could not be written, and stops only writes through the extension; the daemon keeps "
-    "trying, so do not restart it; to end the fence, run `tanist unfence`";
+    "trying, so do not reboot; to end the fence, run `tanist unfence`";
 
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
@@ -101,9 +101,13 @@ Status RoleChange::start() {
     if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
     // A voter shows the fence also while it steps down.
-    if (NodeFile node = role_.file();
-        !site_.host.epoch_guard().votes() && take_shown_fence(site_.layout, site_.control, node))
+    const bool is_ordered = site_.control->fence_is_unwritten.load() != 0;
+    if (NodeFile node = role_.file(); (is_ordered || !site_.host.epoch_guard().votes()) &&
+                                      take_shown_fence(site_.layout, site_.control, node)) {
+        if (is_ordered) role_.owe_hooks();
         TANIST_TRY(role_.write(node));
+    }
+    site_.control->fence_is_unwritten.store(0);
     if (const Superseded vote = own_vote(site_); vote.epoch > role_.file().epoch)
         return demote(vote);
     Furthest furthest;
@@ -198,6 +202,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     next.role = Role::fenced;
     if (Status written = role_.write(next); !written) {
         unwritten_fence_ = next.epoch;
+        site_.control->fence_is_unwritten.store(1);
         site_.control.set_problem(Topic::fence, kFenceIsUnwritten);
         return Error{written.error().code, written.error().message + "; " + kFenceIsUnwritten};
     }
@@ -216,7 +221,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     return done;
 }
 
-// Until the node file has the fence, a restart or an election may end it.
+// Until the node file has the fence, a boot or an election may end it.
 void RoleChange::complete_fence() {
     NodeFile next = role_.file();
     const bool was_fenced = std::exchange(next.role, Role::fenced) == Role::fenced;
@@ -241,6 +246,7 @@ void RoleChange::await_capture() {
 
 void RoleChange::forget_unwritten_fence() {
     unwritten_fence_.reset();
+    site_.control->fence_is_unwritten.store(0);
     site_.control.set_problem(Topic::fence, "");
 }
 
