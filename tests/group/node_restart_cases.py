@@ -34,3 +34,15 @@ def a_voters_unwritten_fence_outlasts_a_kill_and_runs_its_hook(lab):
         lab.kill('a')
     lab.start('a', '--on-fence', TELL.format(lab.folder)), eventually(told)
     assert lab.must('status', 'a')['role'] == 'fenced' and is_read_only('a/x.db')
+
+
+@case
+def on_demote_runs_although_the_replica_has_not_started_at_once(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), pathlib.Path('told').touch(), (hook := ('--on-demote', TELL.format(lab.folder)))
+    with lab.failing_disk(CALL_FAILS='calls'):
+        lab.start('a', *hook)
+    lab.start('b'), lab.add('a', 'b'), lab.streams('a'), os.symlink('0 stat*:*/.group-tanist/hold', 'calls')
+    lab.tanist('switchover', 'a'), lab.nodes['a'].wait(PATIENCE), os.remove('calls'), lab.start('a', *hook)
+    assert lab.must('status', 'a')['role'] == 'replica'
+    lab.stop('a')
+    assert 'demote' in told()

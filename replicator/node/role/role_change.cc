@@ -475,7 +475,9 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     site_.control->applied_epoch.store(end.position.epoch.value);
     site_.control.set_shown(Lsn(0));  // until a group's files are checked
     role_.show(Role::replica);
-    return role_.start_replica();
+    const Status started = role_.start_replica();
+    if (!started) role_.owe_hooks();  // the next start finds a replica, and no change of role
+    return started;
 }
 
 // -- to a primary
