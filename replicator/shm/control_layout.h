@@ -508,7 +508,7 @@ struct ControlBlock {
     std::atomic<uint64_t> index_inode;
     std::atomic<uint64_t> wal_inode;
     ControlPrimaryFile primary_file;
-    // Manual failover: in this epoch, the stop of the running daemon does not hand over. 0: none.
+    // Manual failover: the epoch of a pause, which lasts until the daemon ends or follows. 0: none.
     std::atomic<uint64_t> paused_in;
     // Replica, boot clock: its last message, if the heartbeats say that the primary is open. Or 0.
     std::atomic<int64_t> heard_open_ns;

@@ -46,3 +46,11 @@ def on_demote_runs_although_the_replica_has_not_started_at_once(lab):
     assert lab.must('status', 'a')['role'] == 'replica'
     lab.stop('a')
     assert 'demote' in told()
+
+
+@case
+def a_manual_pause_outlasts_the_epoch_of_a_lost_log(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), open('a/.group-tanist/tanist.toml', 'a').write('hand_over_on_stop = true\n'), lab.start('a')
+    lab.start('b'), lab.add('a', 'b'), lab.streams('a'), lab.must('pause', 'a'), os.rename('a/.group-tanist/log', 'gone')
+    eventually(lambda: 'epoch=2' in open('a.log').read()), insert(lab.waiting('a/x.db'), 3), lab.streams('a'), lab.stop('a')
+    assert lab.must('status', 'b')['role'] == 'replica'
