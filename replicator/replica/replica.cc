@@ -210,7 +210,9 @@ Result<Lsn> Replica::hold(bool held) {
         }
         pause_for(kHoldPoll);
     }
-    if (!kept) return Error(kept.error()).in("the replica is held, but only until its next start");
+    if (!kept)
+        return Error(kept.error())
+            .in("the replica is held, but only until its next start; repeat this");
     return Lsn(shared.control->applied_lsn.load());
 }
 
