@@ -482,6 +482,7 @@ void Handover::on(failover::action::Follow& order) {
     elections_.forget_own_list();
     change_.end_shipping_barrier();
     if (role_.engine()) {
+        change_.expect_successor(theirs);
         NodeFile next = role_.file();
         next.superseded_by = theirs;
         if (auto written = role_.write(next); !written) {

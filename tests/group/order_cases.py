@@ -61,3 +61,11 @@ def a_leaked_key_is_revoked_with_one_free_block(lab):
     lab.small_disk('a'), keyed_cluster(lab), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
     with full_disk('a'):
         os.truncate('a/filler', os.path.getsize('a/filler') - 4096), lab.must('members', 'remove', 'a', 'anna', '--force')
+
+
+@case
+def a_deposed_voter_with_an_unwritten_fence_follows_when_there_is_room(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1')
+    with full_disk('a'):
+        lab.tanist('fence', 'a'), eventually(lambda: lab.leader() != 'a'), eventually(lambda: 'error node file' in open('a.log').read())
+    insert(lab.waiting(lab.leader() + '/x.db'), 7), eventually(lambda: 7 in values('a/x.db'))

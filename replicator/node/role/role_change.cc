@@ -147,7 +147,7 @@ void RoleChange::maintain() {
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_) mark_fenced(0s);
     continue_opening();
-    const bool leads = role_.engine() && !role_.engine()->superseded();
+    const bool leads = role_.engine() && !role_.engine()->superseded() && !is_superseded();
     if (leads && unwritten_fence_ == role_.file().epoch) {
         if (fence_tries_.allows(boot_now())) complete_fence();
     } else if (leads && role_.file().awaits_member && is_followed_by_all(site_)) {

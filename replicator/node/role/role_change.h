@@ -42,6 +42,8 @@ class RoleChange {
 
     // A node of this cluster has a higher epoch. Becomes a replica.
     void supersede(const Superseded& news);
+    // For a voter, whose elections order the demotion. It counts even if the disk is full.
+    void expect_successor(Epoch epoch) { successor_ = {epoch, "an election"}; }
     // Saves this replica's records that the primary lacks, and drops them from the log.
     void save_diverged(const Divergence& found);
 
@@ -106,7 +108,7 @@ class RoleChange {
     RateLimit fence_tries_{std::chrono::milliseconds(200)};
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
     bool demotion_due_ = false;
-    Superseded successor_;  // of the last demote(); it counts while its epoch is the higher one
+    Superseded successor_;  // the last known one; it counts while its epoch is the higher one
     std::string demotion_logged_;  // why the demotion is still due
     std::string fence_logged_;     // why the fence of a moved primary stays
 };
