@@ -149,7 +149,8 @@ void RoleChange::maintain() {
     continue_opening();
     const bool leads = role_.engine() && !role_.engine()->superseded() && !is_superseded();
     if (leads && unwritten_fence_ == role_.file().epoch) {
-        if (fence_tries_.allows(boot_now())) complete_fence();
+        // The status has the problem already.
+        if (fence_tries_.allows(boot_now())) static_cast<void>(complete_fence());
     } else if (leads && role_.file().awaits_member && is_followed_by_all(site_)) {
         // The write ends `awaits_member`. Otherwise each failed unfence would lift the mark for a
         // moment.
@@ -221,15 +222,16 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     return done;
 }
 
-// Until the node file has the fence, a boot or an election may end it.
-void RoleChange::complete_fence() {
+// Until the node file has the fence, a boot ends it.
+Status RoleChange::complete_fence() {
     NodeFile next = role_.file();
     const bool was_fenced = std::exchange(next.role, Role::fenced) == Role::fenced;
-    if (!role_.write(next)) return;  // the status has the problem
+    TANIST_TRY(role_.write(next));
     forget_unwritten_fence();
-    mark_fenced(0s);
+    mark_pending_ = true;
     note(NoteLevel::warning, "the fence is written now", {{"database", site_.layout.db}});
     if (!was_fenced) role_.run_hook(HookEvent::fence, "", "operator", 0);
+    return ok_status();
 }
 
 // The mark is a commit, too. If the log grows after a promotion has compared the logs, this node
@@ -546,6 +548,7 @@ Status RoleChange::open_as_primary(const Opening& opening) {
 }
 
 Status RoleChange::remain_primary(Epoch next_epoch) {
+    if (unwritten_fence_ == role_.file().epoch) TANIST_TRY(complete_fence());
     demotion_due_ = false;
     site_.control.set_problem(Topic::demotion, "");
     // The mark is a commit. Even the hold's connection keeps a former WAL from being set aside.

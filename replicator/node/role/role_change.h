@@ -96,7 +96,7 @@ class RoleChange {
     void await_capture();
     Status all_is_captured(WriteHold& hold);
     Result<std::unique_ptr<Log>> open_log() const;
-    void complete_fence();
+    Status complete_fence();
     Status prepare_demotion(WriteHold& hold, bool hands_over);
     Status save_tail(const Divergence& found, bool& is_saved);
 
