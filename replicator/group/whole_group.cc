@@ -400,6 +400,10 @@ Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout)
     const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));
     for (const std::string& name : *names) {
         if (!files.differing.contains(name)) continue;
+        if (files.locked.contains(name))
+            return refused(layout.path_of(name) +
+                           " is locked, so it cannot be compared with the pack; end its program, "
+                           "and repeat this");
         return refused(layout.path_of(name) +
                        " differs from the pack of this former replica, and may lack commits; to "
                        "get the pack's state, run `tanist backup " +

@@ -66,7 +66,7 @@ def init_drops_no_commit_of_a_locked_file_that_a_promotion_has_left_behind(lab):
     pack_has_more_than_file(lab, lab.fail_over), shutil.rmtree('b/.group-tanist')
     with stock('b/x.db') as reader:
         reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t')
-        assert 'x.db differs' in str(lab.tanist('init', 'b'))
+        assert 'x.db is locked' in str(lab.tanist('init', 'b'))
 
 
 def leave_replica_of_subdirectory(lab):
