@@ -171,6 +171,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
         work.absent_since = {};
         TANIST_TRY(viewed);
+        work.is_only_locked = false;
         TANIST_TRY(begin_job(name, work));
         if (!work.job || work.job->is_long()) return ok_status();
     }
@@ -411,7 +412,6 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     if (!draining_ && ledger_.get(name).marked == is_writable())
         TANIST_TRY(set_mark(name, view, !is_writable()));
     work.failing_since = {};
-    work.is_only_locked = false;
     work.broken_reads = work.damaged_tries = 0;
     work.overwritten &= work.changed;
     work.reported_since = work.pending_since = work.changed ? view.place().seen : Instant();
