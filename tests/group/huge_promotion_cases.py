@@ -119,5 +119,5 @@ def a_file_whose_checkpoint_lacks_room_catches_up_and_can_be_read(lab):
     with lab.write_lock('b/t/x.db'):
         lab.waiting('a/t/x.db').executescript('BEGIN; INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(zeroblob(1300000)); COMMIT')
         lab.fail_over(), eventually(lambda: problem_of(lab, 't/x.db', 'b'))
-    eventually(lambda: not os.path.exists('b/.group-tanist/behind'))
+    eventually(lambda: not any(os.path.exists('b/.group-tanist/' + name) for name in ('follows', 'behind')))
     assert lab.connect('b/t/x.db').execute('SELECT v FROM t').fetchall() == [(1,), (2,)]
