@@ -20,7 +20,7 @@ namespace {
 
 constexpr const char* kFenceIsUnwritten =
     "a fence could not be written, and stops only writes through the extension; the daemon keeps "
-    "trying, so do not reboot; to end the fence, run `tanist unfence`";
+    "trying, so do not reboot";
 
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
