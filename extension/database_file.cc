@@ -324,6 +324,7 @@ void DatabaseFile::take_control(Control next) {
     in_place_at.reset();
     outdated_rule.reset();
     commits.forget_waited();
+    gate.forget_node();
 }
 
 // A running engine knows its members. Without one, the members file counts.

@@ -73,6 +73,11 @@ class WalGate {
     bool keeps_control(DatabaseFile& file);
     // Also reads the role anew. Empty: the connection stays with the block that it has.
     std::optional<Control> open_present_control(DatabaseFile& file);
+    // Call with a new control block, whose counters begin anew.
+    void forget_node() {
+        node_is_own_at_.reset();
+        node_checked_ns_ = 0;
+    }
     volatile void* region() const { return region0_; }
     // Call before each read. The first call dates the schema that SQLite may parse.
     bool has_outdated_schema(DatabaseFile& file);

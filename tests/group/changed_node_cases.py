@@ -71,3 +71,11 @@ def a_program_with_a_capability_obeys_a_fence(lab):
 def a_set_user_id_program_writes_no_database_whose_open_is_refused(lab):
     create('a/x.db', 1), lab.cluster(ack='durable:1'), lab.kill('b'), lab.stop('a'), give_away(lab)
     assert not commits(lab, 'file:a/x.db?ack_timeout=soon', 'setpriv', '--ruid=nobody', '--euid=1000')
+
+
+@case
+def a_connection_obeys_the_fence_of_its_own_node_after_its_group_was_set_up_again(lab):
+    create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster('a'), (db := lab.connect('a/x.db')), lab.stop('a'), lab.start('a'), lab.streams('a', 0)
+    insert(db, 2), lab.stop('a'), os.system('rm -rf a/.group*'), lab.must('init', 'a', '--pattern', '*.sqlite'), lab.start('a'), lab.stop('a'), lab.start('a')
+    lab.must('init', 'a/x.db'), lab.must('fence', 'a/x.db')
+    assert is_refused_soon(db)
