@@ -302,7 +302,7 @@ void DatabaseFile::follow_control() {
     const ActingAsOwner owner(layout.db);
     std::optional<Control> present = gate.open_present_control(*this);
     if (!present) return;
-    elects = elects || (control && control->lease_deadline_ns.load() != 0);
+    elects = elects || (control && control->lease_deadline_ns.load() != 0) || has_voters(layout);
     take_control(std::move(*present));
     forget_absent_engine(*control, layout.ship_lock());
     prefer_rule_of_files(*this);

@@ -166,7 +166,14 @@ void prefer_rule_of_files(DatabaseFile& file) {
     const uint32_t published = file.control->rules_published.load();
     const uint64_t commit = file.control->commit_policy.load();
     const uint64_t lag = file.control->max_lag.load();
-    if (file.elects || commit == 0) return;
+    if (file.elects) return;
+    if (commit ==
+        0) {  // no engine has published a rule, and the connection's may be of a former node
+        const Result<Settings> files = read_settings_with_rule(file.layout);
+        if (!files || !files->commit.rule.waits()) return;
+        file.obeyed_commit = 0;
+        return take_rule(file, files->commit, files->max_lag);
+    }
     if (commit == pack(file.settings.commit) && lag == pack(file.settings.max_lag) &&
         engine_sign(*file.control) != EngineSign::gone)
         return;

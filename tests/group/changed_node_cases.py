@@ -1,5 +1,6 @@
 """A connection outlives the node of its file, or its program has rights that access(2) does not see."""
 from groups import *
+from voter_cases import voters
 
 
 def is_refused_soon(db):
@@ -79,3 +80,18 @@ def a_connection_obeys_the_fence_of_its_own_node_after_its_group_was_set_up_agai
     insert(db, 2), lab.stop('a'), os.system('rm -rf a/.group*'), lab.must('init', 'a', '--pattern', '*.sqlite'), lab.start('a'), lab.stop('a'), lab.start('a')
     lab.must('init', 'a/x.db'), lab.must('fence', 'a/x.db')
     assert is_refused_soon(db)
+
+
+@case
+def an_idle_connection_obeys_the_ack_of_a_group_that_was_set_up_again(lab):
+    create('a/x.db'), lab.cluster('a'), insert(db := lab.connect('a/x.db'), 1), lab.stop('a'), os.system('rm -rf a/.group*')
+    lab.must('init', 'a'), lab.add('a', 'nobody'), lab.set('a', ack='durable:1', ack_timeout='200ms')
+    eventually(lambda: failure(db, 'INSERT INTO t VALUES(2)'))
+
+
+@case
+def an_idle_connection_needs_a_lease_if_its_group_was_set_up_again_with_voters(lab):
+    create('a/x.db'), lab.cluster('a'), insert(db := lab.connect('a/x.db'), 1), lab.stop('a'), os.system('rm -rf a/.group*')
+    lab.cluster('abc', *AUTOMATIC), eventually(lambda: all(voters(lab, node) == 3 for node in 'abc')), lab.kill('a')
+    os.remove('a/.group-tanist/control'), db.execute('PRAGMA busy_timeout=200')
+    assert failure(db, 'INSERT INTO t VALUES(2)')
