@@ -71,6 +71,7 @@ struct DatabaseFile {
     bool only_if_main = false;     // only the environment asks for its replication
     std::string why_not_attached;  // refuses an ATTACH whose URI counts on replication
     bool is_main = false;          // a connection was opened on it; it was not attached
+    bool gives_replicas = false;   // the URI or the environment names them
     // Those of kArchiveSettings that the URI or the environment has, until they are stored.
     std::vector<const char*> given_for_archive;
     std::string own_archive;    // the archive, if the URI or the environment names it

@@ -135,6 +135,7 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
         return value ? apply_setting(file.settings, name, *value) : ok_status();
     };
     for (const char* name : kOpenSettings) TANIST_TRY(apply_uri(name));
+    file.gives_replicas = uri("replicas") || from_environment("TANIST_REPLICAS");
     for (const char* name : kArchiveSettings) {
         TANIST_TRY(apply_uri(name));
         if (uri(name) || from_environment(environment_name(name)))
@@ -219,6 +220,8 @@ Status check_given(const DatabaseFile& file) {
 }
 
 Status add_given_replicas(const DatabaseFile& file, const MemberList& held) {
+    // An attached file may have read the settings long ago. The engine enters the present ones.
+    if (!file.is_main && !file.gives_replicas) return ok_status();
     // Most connections add nothing, and take no lock.
     MemberList wanted = held;
     TANIST_TRY(add_replicas_to(wanted, file.settings));

@@ -95,3 +95,13 @@ def an_idle_connection_needs_a_lease_if_its_group_was_set_up_again_with_voters(l
     lab.cluster('abc', *AUTOMATIC), eventually(lambda: all(voters(lab, node) == 3 for node in 'abc')), lab.kill('a')
     os.remove('a/.group-tanist/control'), db.execute('PRAGMA busy_timeout=200')
     assert failure(db, 'INSERT INTO t VALUES(2)')
+
+
+@case
+def an_attached_file_brings_no_dropped_replica_back(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), lab.start('b')
+    (file := pathlib.Path('a/.group-tanist/tanist.toml')).write_text(f'replicas = ["{lab.endpoint("b")}"]\n')
+    lab.start('a'), shows('b/x.db', 1), (db := lab.connect(':memory:')).execute("ATTACH 'a/x.db' AS x")
+    lab.stop('a'), file.write_text(''), lab.start('a'), eventually(lambda: not lab.must('status', 'a')['replicas'])
+    db.execute('INSERT INTO x.t VALUES(2)')
+    assert lab.endpoint('b') not in str(lab.must('members', 'list', 'a'))
