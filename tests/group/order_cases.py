@@ -69,3 +69,12 @@ def a_deposed_voter_with_an_unwritten_fence_follows_when_there_is_room(lab):
     with full_disk('a'):
         lab.tanist('fence', 'a'), eventually(lambda: lab.leader() != 'a'), eventually(lambda: 'error node file' in open('a.log').read())
     insert(lab.waiting(lab.leader() + '/x.db'), 7), eventually(lambda: 7 in values('a/x.db'))
+
+
+@case
+def a_voter_that_steps_down_on_a_full_disk_keeps_its_unwritten_fence(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1', on_app_exit='release'), insert(lab.connect('a/x.db'), 1), lab.kill('b', 'c')
+    with full_disk('a'):
+        lab.tanist('fence', 'a'), eventually(lambda: not lab.must('status', 'a')['lease']), time.sleep(0.5)  # a demotion would be due
+    eventually(lambda: is_read_only('a/x.db')), lab.start('b'), eventually(lambda: lab.must('status', 'a')['lease'] or lab.must('status', 'b')['lease'])
+    assert why_not_opened(lab, 'a/x.db')

@@ -258,7 +258,8 @@ bool RoleChange::is_fenced() const {
 
 bool RoleChange::is_fenced_by_operator() const {
     const NodeFile& node = role_.file();
-    return node.role == Role::fenced && !is_superseded() && !node.behind;
+    const bool is_ordered = node.role == Role::fenced || unwritten_fence_ == node.epoch;
+    return is_ordered && !is_superseded() && !node.behind;
 }
 
 bool RoleChange::is_superseded() const {
