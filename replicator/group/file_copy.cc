@@ -252,9 +252,10 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
     // If one of the next steps failed after save(), each retry would save again.
     if (!*viewed && view.is_open()) TANIST_TRY(view.keep());  // the mark needs a connection
-    // Another database lay here, whose mode says nothing about this one.
+    // Another database or a seed lay here, whose mode says nothing about this one.
+    const bool is_seed = known_.life == 0 && !*viewed;
     for (const char* end : {"", "-wal", "-shm"}) {
-        if (known_.life != packed.life && !is_equal && path_exists(path_ + end))
+        if (known_.life != packed.life && (!is_equal || is_seed) && path_exists(path_ + end))
             TANIST_TRY(make_private(path_ + end));
     }
     const uint64_t room =

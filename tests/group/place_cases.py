@@ -56,6 +56,8 @@ def the_doctor_names_a_literal_uri_in_a_group(lab):
 
 
 @case
-def a_seed_of_a_groups_replica_becomes_private(lab):
-    create('a/x.db', 1), os.mkdir('b'), shutil.copyfile('a/x.db', 'b/x.db'), os.chmod('b/x.db', 0o644), lab.start('b', '--replace')
-    assert os.stat('b/x.db').st_mode & 0o777 == 0o600
+def a_seed_of_a_groups_replica_becomes_private_and_no_other_file_does(lab):
+    os.mkdir('a/eu'), init_below(lab), os.makedirs('b/eu'), (files := ('b/eu/x.db', 'b/other.db'))
+    [(shutil.copyfile('a/eu/x.db', path), os.chmod(path, 0o644)) for path in files]
+    lab.start('b', '--replace'), lab.add('a', 'b'), lab.start('a'), lab.streams('a')
+    assert [os.stat(path).st_mode & 0o777 for path in files] == [0o600, 0o644]

@@ -48,21 +48,6 @@ Status check_endpoints(const Layout& layout, const Settings& settings) {
     return ok_status();
 }
 
-// A file that equals the primary's stays in place, and gets all later commits.
-Status make_seeds_private(const Layout& layout, const std::optional<Patterns>& patterns) {
-    const std::vector<std::string> names =
-        TANIST_TRY(list_files(layout, "", patterns.value_or(Patterns())));
-    for (const std::string& name : names) {
-        const std::string path = layout.path_of(name);
-        if (!link_target(path).empty() || path_exists(Layout(path).node()))
-            continue;  // it is no seed
-        for (const char* suffix : {"", "-wal", "-shm", "-journal"}) {
-            if (path_exists(path + suffix)) TANIST_TRY(make_private(path + suffix));
-        }
-    }
-    return ok_status();
-}
-
 // A copy of a replica, and an unchanged restored file, need no `replace`.
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
                                     const std::optional<Patterns>& patterns) {
@@ -72,7 +57,6 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace,
     if (layout.is_group() && !replace)
         TANIST_TRY(may_replace ? refuse_unmarked_databases(linked_sqlite(), layout, patterns)
                                : refuse_databases(layout, patterns));
-    if (layout.is_group() && replace) TANIST_TRY(make_seeds_private(layout, patterns));
     NodeFile node = TANIST_TRY(set_up_replica(layout, may_replace));
     // The extension then refuses writes to these files before the first sync, too.
     if (patterns) TANIST_TRY(patterns->write(layout));
