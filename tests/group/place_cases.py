@@ -61,3 +61,9 @@ def a_seed_of_a_groups_replica_becomes_private_and_no_other_file_does(lab):
     [(shutil.copyfile('a/eu/x.db', path), os.chmod(path, 0o644)) for path in files]
     lab.start('b', '--replace'), lab.add('a', 'b'), lab.start('a'), lab.streams('a')
     assert [os.stat(path).st_mode & 0o777 for path in files] == [0o600, 0o644]
+
+
+@case
+def init_names_an_empty_subdirectory_on_fuse(lab):
+    fuse(lab, 'store', 'a/eu')
+    assert 'FUSE' in str(lab.must('init', 'a', '--pattern', 'eu/*.db')['warnings'])

@@ -37,10 +37,9 @@ void find_checksums(const Layout& layout, const std::vector<std::string>& names,
 
 // For a single database, these stop the set-up. In a group, the other databases go on.
 void find_unusable(const Layout& group, const std::vector<std::string>& names, Findings& findings) {
-    NameSet directories, foreign;
+    NameSet foreign;
     for (const std::string& name : names) {
         const std::string path = group.path_of(name);
-        directories.insert(directory_part(name));
         if (const std::string why = why_commits_are_hidden(path); !why.empty())
             findings.fails("side files", why, "as it says");
         const Result<FileStat> found = stat_path(path);
@@ -48,11 +47,13 @@ void find_unusable(const Layout& group, const std::vector<std::string>& names, F
             File::open_unchecked(path, File::Mode::read) && !path_exists(Layout(path).node()))
             foreign.insert(name);
     }
-    directories.erase("");  // the pack is there
-    for (const std::string& directory : directories) {
-        if (const std::string why = why_file_system_is_unsafe(group.path_of(directory));
-            !why.empty())
-            findings.fails("file system", why, "move its databases to a local file system");
+    const Result<Patterns> patterns = Patterns::read(group);
+    for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {
+        if (directory.empty() || !path_exists(group.path_of(directory))) continue;
+        const std::string why = why_file_system_is_unsafe(group.path_of(directory));
+        if (why.empty()) continue;
+        std::erase_if(findings, [&](auto& one) { return one.sentence == why; });  // the daemon's
+        findings.fails("file system", why, "move its databases to a local file system");
     }
     if (foreign.empty()) return;
     findings.warns(

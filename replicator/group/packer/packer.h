@@ -187,6 +187,7 @@ class Packer {
     Status scan();
     Status continue_scan();
     Status list_directories(Instant until, std::vector<std::string>& names);
+    void check_file_system(const std::string& directory);
     void compare_directories();
     Status accept_directory(const std::string& directory);
     Status check_directory(const std::string& directory) const;
@@ -307,6 +308,7 @@ class Packer {
     std::vector<uint32_t> tickets_;     // to answer after this round
     Instant scan_due_;                  // zero: changes may have been missed
     Instant relisting_due_{INT64_MAX};  // of the directories in trouble, or postponed
+    std::string unsafe_directory_;      // see check_file_system(); "": none
     NameSet unlisted_;                  // the directories that are due
     Instant listing_since_;             // of the last pass through `unlisted_`
     Instant listed_until_;  // each file that had arrived by then is known; a watch may be missing

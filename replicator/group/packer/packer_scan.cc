@@ -21,13 +21,6 @@ Result<DirectoryId> identify(const Layout& layout, const std::string& directory)
     return DirectoryId{std::move(birth), std::move(volume)};
 }
 
-// No event tells of another machine's commits. Those of this machine still replicate.
-Status check_file_system(const Layout& layout, const std::string& directory) {
-    if (directory.empty() || !path_exists(layout.path_of(directory))) return ok_status();
-    const std::string why = why_file_system_is_unsafe(layout.path_of(directory));
-    return why.empty() ? ok_status() : invalid(why);
-}
-
 }  // namespace
 
 // A group may have a directory for each tenant, so a routine scan lists them over several rounds.
@@ -79,6 +72,16 @@ Status Packer::continue_scan() {
     return ok_status();
 }
 
+// No event tells of another machine's commits. Those of this machine still replicate. One problem
+// stands for all such directories.
+void Packer::check_file_system(const std::string& directory) {
+    if (directory.empty() || (!unsafe_directory_.empty() && directory != unsafe_directory_)) return;
+    const std::string path = layout_.path_of(directory);
+    const std::string why = path_exists(path) ? why_file_system_is_unsafe(path) : "";
+    unsafe_directory_ = why.empty() ? "" : directory;
+    ledger_.set_problem(".file system", why.empty() ? ok_status() : invalid(why));
+}
+
 // Takes at least one directory from `unlisted_`. Adds the files that may have changed to `names`.
 // If `until` is never, no directory is postponed.
 Status Packer::list_directories(Instant until, std::vector<std::string>& names) {
@@ -100,9 +103,7 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         if (listed) listed = marked;
         lookups_.record_disk(directory);
         ledger_.set_problem("./" + directory, listed);
-        if (accepted)
-            ledger_.set_problem(".file system of " + directory,
-                                check_file_system(layout_, directory));
+        if (accepted) check_file_system(directory);
         if (!listed) relisting_due_ = std::min(relisting_due_, boot_now() + kScanInTrouble);
         // No event has told of a directory that has left or come back, or that has no watch.
         if (trouble != ledger_.problem_of("./" + directory) || (!listed && accepted)) {
