@@ -11,6 +11,7 @@
 #include "replicator/config/toml_text.h"
 #include "replicator/config/trust.h"
 #include "replicator/members/identity.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 

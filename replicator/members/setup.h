@@ -56,11 +56,7 @@ Result<File> lock_directory(const std::string& directory);
 // connection to the database. `list` returns the names of a group's databases.
 using ListFiles = std::function<Result<std::vector<std::string>>(const Layout& group)>;
 Status leave_image_layer(const Layout& layout, Role role, const ListFiles& list);
-// Returns "" if the file system is safe, else one sentence.
-std::string why_file_system_is_unsafe(const std::string& path);
 // Returns "" or why SQLite cannot see another program's commits to this database, and the remedy.
 std::string why_commits_are_hidden(const std::string& db);
-// Returns the name of the unsafe file system with this statfs magic, or "" if it is safe.
-std::string unsafe_file_system(uint32_t magic);
 
 }  // namespace tanist

@@ -90,4 +90,9 @@ class DirectWriter {
     const OwnedFd direct_;  // negative: not supported
 };
 
+// Returns "" if the file system is safe for a WAL, else one sentence.
+std::string why_file_system_is_unsafe(const std::string& path);
+// Returns the name of the unsafe file system with this statfs magic, or "" if it is safe.
+std::string unsafe_file_system(uint32_t magic);
+
 }  // namespace tanist

@@ -8,6 +8,7 @@
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/disk.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/foreign_writers.h"
 #include "replicator/sqlite/sqlite_handle.h"

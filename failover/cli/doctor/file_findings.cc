@@ -2,6 +2,7 @@
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
 

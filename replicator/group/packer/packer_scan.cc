@@ -3,7 +3,6 @@
 
 #include "replicator/group/mounts.h"
 #include "replicator/group/packer/packer.h"
-#include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 

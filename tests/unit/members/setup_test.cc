@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "replicator/base/bytes.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "tests/support/temp_dir.h"
 
