@@ -220,9 +220,7 @@ Status Handover::begin_pause(PendingCommand& begun) {
     if (view.policy.paused == pause && view.lease_until <= boot_now())
         return refused("too few voters answer to confirm that; start them, and repeat this");
     if (view.policy.paused == pause && view.changes_pause)
-        return refused(
-            "the opposite command still waits for the voters' disks, and may take effect; "
-            "see tanist status, and repeat this");
+        return refused("the opposite command still waits for the voters; repeat this later");
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
     if (view.policy.paused == pause) return ok_status();
