@@ -76,8 +76,9 @@ def a_set_user_id_program_writes_no_database_whose_open_is_refused(lab):
 
 @case
 def a_connection_obeys_the_fence_of_its_own_node_after_its_group_was_set_up_again(lab):
-    create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster('a'), (db := lab.connect('a/x.db')), lab.stop('a'), lab.start('a'), lab.streams('a', 0)
-    insert(db, 2), lab.stop('a'), os.system('rm -rf a/.group*'), lab.must('init', 'a', '--pattern', '*.sqlite'), lab.start('a'), lab.stop('a'), lab.start('a')
+    create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster('a'), (db := lab.connect('a/x.db')), time.sleep(0.2)  # the first look is due then
+    insert(db, 2), lab.stop('a'), os.system('rm -rf a/.group*'), lab.must('init', 'a', '--pattern', '*.sqlite'), lab.start('a'), lab.streams('a', 0)
+    time.sleep(0.1)  # the next one is due, too, and finds the new control block at once
     lab.must('init', 'a/x.db'), lab.must('fence', 'a/x.db')
     assert is_refused_soon(db)
 

@@ -75,6 +75,6 @@ def a_deposed_voter_with_an_unwritten_fence_follows_when_there_is_room(lab):
 def a_voter_that_steps_down_on_a_full_disk_keeps_its_unwritten_fence(lab):
     lab.small_disk('a'), elect(lab, 'abc', 'durable:1', on_app_exit='release'), insert(lab.connect('a/x.db'), 1), lab.kill('b', 'c')
     with full_disk('a'):
-        lab.tanist('fence', 'a'), eventually(lambda: not lab.must('status', 'a')['lease']), time.sleep(0.5)  # a demotion would be due
+        lab.tanist('fence', 'a'), eventually(lambda: not lab.must('status', 'a')['lease']), time.sleep(3)  # a demotion would be due
     eventually(lambda: is_read_only('a/x.db')), lab.start('b'), eventually(lambda: lab.must('status', 'a')['lease'] or lab.must('status', 'b')['lease'])
     assert why_not_opened(lab, 'a/x.db')
