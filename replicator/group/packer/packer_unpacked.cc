@@ -79,7 +79,7 @@ Status Packer::record_unpacked() {
     const bool commits_anyway = pack_->has_changes();
     const auto add_if_late = [&](const std::string& name, const Work& work) {
         const Nanos waited = now - work.pending_since;
-        if (waited < kReportAfter || work.is_only_locked) return;
+        if (list.has_more || waited < kReportAfter || work.is_only_locked) return;
         if ((commits_anyway || work.reported_since.ns != 0) && waits(name, work) &&
             check_name(name))
             add(name, unix_now_ns() - waited.count());
