@@ -168,8 +168,8 @@ void prefer_rule_of_files(DatabaseFile& file) {
     const uint64_t commit = file.control->commit_policy.load();
     const uint64_t lag = file.control->max_lag.load();
     if (file.elects) return;
-    if (commit ==
-        0) {  // no engine has published a rule, and the connection's may be of a former node
+    // If no engine has published a rule, the connection may still have a former node's rule.
+    if (commit == 0) {
         const Result<Settings> files = read_settings_with_rule(file.layout);
         if (!files || !files->commit.rule.waits()) return;
         file.obeyed_commit = 0;

@@ -137,7 +137,7 @@ class WalGate {
     bool was_emptied_ = false;
     std::string why_control_is_stale_;           // "": no transient error hides the present block
     int64_t node_checked_ns_ = coarse_now_ns();  // the open has found the node
-    std::optional<uint32_t> node_is_own_at_;     // rules_published at the last check that said so
+    std::optional<uint32_t> node_is_own_at_;     // rules_published when the node was last found
     bool has_other_node_ = false;
     // SQLite has rolled a visible commit back, and the snapshot lasts (host/connection.h). No
     // interrupt ends it if a plain file has failed, or another connection shares the cache.

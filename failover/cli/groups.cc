@@ -52,8 +52,8 @@ Result<CopyFindings> extract_copy(const GroupCopy& copy, const std::string& dire
     const std::string pack = directory + Layout::kPack;
     const std::string unpacked = describe_unpacked(linked_sqlite(), pack, copy.only);
     const auto extracted = extract_all(linked_sqlite(), pack, directory, copy.only);
-    if (!extracted && extracted.error().code == Errc::invalid &&
-        !unpacked.empty())  // it may be new
+    // The pack may lack a new database that was not packed yet.
+    if (!extracted && extracted.error().code == Errc::invalid && !unpacked.empty())
         return Error{extracted.error().code, extracted.error().message + "; " + unpacked};
     const std::vector<std::string> names = TANIST_TRY(extracted);
     std::map<std::string, std::string> moved;

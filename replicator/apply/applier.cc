@@ -124,7 +124,7 @@ Status Applier::recover(LogReader& log, const Intent& last) {
 
 Status Applier::replay(LogReader& log) {
     Result<ApplyOutcome> replayed = apply(log, cover_);
-    // The daemon closes the database until its next try. On a full disk nobody could open it again.
+    // The daemon closes the database until its next try. On a full disk the next open would fail.
     if (!replayed && replayed.error().code == Errc::no_space)
         static_cast<void>(writer_.cut_unused_frames());
     return replayed ? ok_status() : std::move(replayed).error().in("replay after a crash");

@@ -54,7 +54,7 @@ class Applier {
     // After a power failure: the log's unsettled_commit(). The database may be at that record, so
     // the replay waits until apply() may include it.
     std::optional<RecordHeader> waits_for() const { return waits_for_; }
-    // The database may be at this record, so apply() changes nothing unless it may reach it.
+    // The database may be at this record, so apply() changes nothing if `up_to` is lower.
     Lsn cover() const { return cover_; }
     // For a database that is not at waits_for(): replays all records before that one.
     Status replay_without_last(LogReader& log);

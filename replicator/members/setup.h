@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/member_list.h"

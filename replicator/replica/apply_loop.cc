@@ -427,7 +427,8 @@ void ApplyLoop::run() {
     apply_pause_ = {};  // no later try comes
     apply_what_is_due();
     unpacker_.reset();
-    // Without this bound, a start after a boot would pass a new hold. `tanist hold` warns of that.
+    // Without this bound, a start after a boot would pass a new hold. If the write fails,
+    // `tanist hold` warns.
     if (applier_ && !shared_.promoted.load()) static_cast<void>(applier_->set_bounded(true));
     // Writers wait for a promotion, and its engine goes on in this WAL.
     const Status settled = !applier_                 ? ok_status()

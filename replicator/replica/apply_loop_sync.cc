@@ -236,7 +236,7 @@ void ApplyLoop::sync_failed(const Error& error) {
 
 // Copies each database to Layout::removed(). Which ones the sync changes is not known yet. The pack
 // may be lost or damaged, and a file may be behind. So if the two differ, both are saved.
-// Returns the folder, and what it lacks.
+// Returns the folder's path, followed by a clause for each missing part.
 Result<std::string> ApplyLoop::copy_group() {
     const uint64_t new_bytes = sink_->progress().bytes_total;
     NameSet saved;

@@ -51,7 +51,7 @@ void Packer::show_unpacked() {
     ledger_.set_problem(".unpacked", control_->max_lag.load() == 0 ? ok_status() : published);
 }
 
-// For a copy of the pack: other databases commit on, so its time does not show what it lacks.
+// Other databases go on committing, so the time of a restored pack does not show a late database.
 Status Packer::record_unpacked() {
     if (!is_writable() || draining_) return ok_status();  // a successor would lack this commit
     const Instant now = boot_now();
@@ -75,7 +75,7 @@ Status Packer::record_unpacked() {
         if (still_waits(name)) add(name, since);
     }
     list.has_more = unpacked_.has_more && list.files.size() == UnpackedChanges::kFilesMax;
-    // A commit of its own may diverge, so a file that is only unchecked waits for another one.
+    // A commit for the list alone may diverge. So an unchecked file is listed only beside a change.
     const bool commits_anyway = pack_->has_changes();
     const auto add_if_late = [&](const std::string& name, const Work& work) {
         const Nanos waited = now - work.pending_since;

@@ -222,7 +222,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits
     return done;
 }
 
-// Until the node file has the fence, a boot ends it.
+// A boot ends a fence that the node file lacks.
 Status RoleChange::complete_fence() {
     NodeFile next = role_.file();
     const bool was_fenced = std::exchange(next.role, Role::fenced) == Role::fenced;

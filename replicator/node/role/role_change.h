@@ -42,7 +42,7 @@ class RoleChange {
 
     // A node of this cluster has a higher epoch. Becomes a replica.
     void supersede(const Superseded& news);
-    // For a voter, whose elections order the demotion. It counts even if the disk is full.
+    // Remembers a voter's successor, also if the node file cannot be written.
     void expect_successor(Epoch epoch) { successor_ = {epoch, "an election"}; }
     // Saves this replica's records that the primary lacks, and drops them from the log.
     void save_diverged(const Divergence& found);
