@@ -1,4 +1,7 @@
 """A hold and a delay last across restarts, power cuts and full disks."""
+import resource
+import shutil
+
 from groups import *
 
 
@@ -83,3 +86,22 @@ def a_hold_after_a_clean_stop_lasts_across_a_boot(lab):
 def a_hold_after_a_kill_warns_of_the_replay(lab):
     create('a/x.db', 1), lab.cluster(), lab.kill('b')
     assert 'applies the whole log' in lab.must('hold', 'b')['warning']
+
+
+@contextlib.contextmanager
+def failed_commit(lab, node):
+    """The held node has begun a commit, and its WAL gave an I/O error. It is held again."""
+    limit = lambda size: resource.prlimit(lab.nodes[node].pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+    limit(20000), lab.must('hold', '--release', node), eventually(lambda: 'apply is held up' in open(node + '.log').read())
+    yield lab.must('hold', node)
+    limit(resource.RLIM_INFINITY)
+
+
+@case
+def a_failover_keeps_the_records_of_a_failed_commit_that_ends_at_the_cut(lab):
+    create('a/x.db', 1), lab.cluster('abc'), lab.must('hold', 'c'), (db := lab.waiting('a/x.db', 'durable:2'))
+    db.executescript('BEGIN; INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(randomblob(40000)); COMMIT'), shows('b/x.db', 1, 2)
+    with failed_commit(lab, 'c'):
+        lab.kill('b')
+    db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 3), lab.kill('a'), lab.start('b'), lab.fail_over('a', 'b')
+    insert(lab.waiting('b/x.db'), 4), lab.must('hold', '--release', 'c'), shows('c/x.db', 1, 2, 4)

@@ -314,8 +314,10 @@ Status drop_diverged_tail(const Layout& layout, std::unique_ptr<Log> log, const 
         intent.set_database(layout.db, last->inode);
         TANIST_TRY(intent.write({.done = last->done, .syncing = true}, true));
     }
-    const bool needs_records = is_known && last->target.position.lsn < cut &&
-                               log->base().position.lsn < cut && cut <= log->end().position.lsn;
+    // A start may replay each record after `durable`.
+    const bool needs_records = is_known && last->target.position.lsn <= cut &&
+                               last->durable.position.lsn < cut && log->base().position.lsn < cut &&
+                               cut <= log->end().position.lsn;
     return needs_records ? Log::truncate(std::move(log), common) : log->reset(common);
 }
 
