@@ -46,6 +46,8 @@ struct Intent {
     bool operator==(const Intent&) const = default;
     // A sync may have written to the database.
     bool is_installing() const { return syncing && target != LogPoint{}; }
+    // A commit has begun and not ended. A start completes it, even under a hold.
+    bool is_open() const { return !syncing && target != done; }
     // No commit is in progress.
     static Intent at(const LogPoint& done, const LogPoint& durable) {
         return {done, done, durable};

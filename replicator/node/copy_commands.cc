@@ -1,5 +1,6 @@
 #include "replicator/node/copy_commands.h"
 
+#include "replicator/apply/intent.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/primary/verifier.h"
@@ -55,6 +56,8 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
             "status " +
             site.layout.argument();
     }
+    if (const auto last = peek_intent(site.layout.intent()); held && last && last->is_open())
+        json["warning"] = "the next start completes a commit that has failed; copy your data first";
     return json;
 }
 

@@ -105,3 +105,13 @@ def a_failover_keeps_the_records_of_a_failed_commit_that_ends_at_the_cut(lab):
         lab.kill('b')
     db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 3), lab.kill('a'), lab.start('b'), lab.fail_over('a', 'b')
     insert(lab.waiting('b/x.db'), 4), lab.must('hold', '--release', 'c'), shows('c/x.db', 1, 2, 4)
+
+
+@case
+def a_hold_after_an_io_error_warns_that_a_restart_completes_the_commit(lab):
+    create('a/x.db', 1), lab.cluster(), lab.must('hold', 'b')
+    lab.waiting('a/x.db').executescript('BEGIN; DELETE FROM t; INSERT INTO ballast VALUES(randomblob(40000)); COMMIT')
+    with failed_commit(lab, 'b') as answer:
+        assert values('b/x.db') == [1]
+    lab.stop('b')
+    assert 'completes a commit' in answer['warning'] and rows_after_start(lab) == []

@@ -56,8 +56,7 @@ std::string why_start_may_apply(const Layout& layout) {
     if (last && !last->syncing && !last->bounded)
         return "the last daemon has not stopped cleanly, so after a boot the next one applies the "
                "whole log";
-    if (last && !last->syncing && last->target != last->done)
-        return "the next daemon completes a commit that was interrupted";
+    if (last && last->is_open()) return "the next daemon completes a commit that was interrupted";
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!layout.is_group() || (control && (*control)->group.pending == 0)) return "";
     return "some databases may lack commits that the pack has, and get those at the start";
