@@ -84,6 +84,8 @@ Status ApplyLoop::open(std::string* sync_reason) {
     intent_ = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
     const std::optional<Intent> last = TANIST_TRY(intent_.read());
     if (!last) return ok_status();  // no database yet
+    // A replica that awaits a sync has no unpacker, so nobody checks its files.
+    if (shared_.layout.is_group()) shared_.control->group.pending.store(1);
     intent_.set_database(shared_.layout.db, last->inode);
     take_over_wal();
     // The first sync was interrupted just before its copy became the database.

@@ -115,3 +115,14 @@ def a_hold_after_an_io_error_warns_that_a_restart_completes_the_commit(lab):
         assert values('b/x.db') == [1]
     lab.stop('b')
     assert 'completes a commit' in answer['warning'] and rows_after_start(lab) == []
+
+
+@case
+def a_replica_that_awaits_a_sync_after_a_power_cut_shows_its_files_as_pending(lab):
+    lab.own_machine('b'), create('a/x.db', 1), lab.cluster(), create('a/y.db', 7, megabytes=1), become_equal('a', 'b')
+    lab.waiting('a/x.db', 'applied:1').execute('INSERT INTO ballast VALUES(?)', (blob := os.urandom(3000),)), lab.kill('b')
+    subprocess.run(['sync', 'b/.group-tanist/intent', 'b/.group-wal'], check=True), lab.kill('a'), lab.cut_power('b')
+    for path in map(pathlib.Path, glob.glob('b/.group-tanist/log/*.log')):
+        path.write_bytes(path.read_bytes().replace(blob[1000:1016], bytes(16)))
+    lab.start('b'), eventually(lambda: 'its log has lost' in lab.problems('b'))
+    assert lab.databases('b')['pending']
