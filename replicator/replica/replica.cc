@@ -193,9 +193,9 @@ Replica::~Replica() { stop(); }
 
 Result<Lsn> Replica::hold(bool held) {
     ReplicaShared& shared = state_->shared;
-    const Status kept = keep_held(shared.layout, held);
-    if (!held) TANIST_TRY(kept);  // a hold is urgent, so it begins even if it cannot be kept
-    const bool was_held = shared.held.exchange(held);
+    const bool was_held = shared.held.load();
+    const Status kept = shared.set_held(held);
+    if (!held) TANIST_TRY(kept);
     // The apply thread may still be at an earlier order, so its last value of `held` proves
     // nothing.
     if (held != was_held) ++shared.hold_version;
@@ -203,16 +203,16 @@ Result<Lsn> Replica::hold(bool held) {
     if (held != was_held) shared.to_net.put(receiver_event::Late{shared.applies_late(), held});
     shared.to_apply.put(apply_command::Apply{});
     const Instant give_up = boot_now() + kHoldPatience;
-    while (shared.hold_obeyed.load() != shared.hold_version.load()) {
-        if (boot_now() >= give_up) {
-            return Error{Errc::busy, shared.layout.db +
-                                         " is still applying a large commit; it obeys after that"};
-        }
-        pause_for(kHoldPoll);
-    }
-    if (!kept)
+    const auto obeys = [&] { return shared.hold_obeyed.load() == shared.hold_version.load(); };
+    while (!obeys() && boot_now() < give_up) pause_for(kHoldPoll);
+    const std::string applies =
+        shared.layout.db + " is still applying a commit, and obeys after that";
+    if (!kept) {
         return Error(kept.error())
-            .in("the replica is held, but only until its next start; repeat this");
+            .in((obeys() ? "the replica is held" : applies) +
+                "; a restart ends the hold until tanistd can store it");
+    }
+    if (!obeys()) return Error{Errc::busy, applies};
     return Lsn(shared.control->applied_lsn.load());
 }
 
@@ -255,6 +255,7 @@ void Replica::stop() {
     state_->store.stop();
     state_->apply.stop();
     state_->net.stop();
+    state_->shared.complete_hold();
     if (state_->shared.archiver) state_->shared.archiver->stop();
     state_->shared.control->engine_state.store(static_cast<uint32_t>(EngineState::none));
 }

@@ -66,6 +66,7 @@ void ReplicaLoop::run() {
         report_diverged();
         if (owes_endpoints_) record_primary();
         shared_.refresh_differs();
+        shared_.complete_hold();
     }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/text/printable.h"
+#include "replicator/config/state/hold.h"
 #include "replicator/os/notes.h"
 #include "replicator/replica/replica.h"
 #include "replicator/replica/replica_archive.h"
@@ -130,6 +131,20 @@ void ReplicaShared::refresh_differs() {
         differs_is_unwritten_ = differs_is_unwritten_ && !keep_differs(layout, true);
     }
     differs.store(differs_is_unwritten_ || !why_node_differs(layout, Role::replica).empty());
+}
+
+Status ReplicaShared::set_held(bool ordered) {
+    const std::lock_guard lock(keeping_hold_);
+    Status kept = keep_held(layout, ordered);
+    hold_is_unwritten_ = !kept;
+    if (kept || ordered) held.store(ordered);
+    return kept;
+}
+
+void ReplicaShared::complete_hold() {
+    if (!hold_is_unwritten_) return;
+    const std::lock_guard lock(keeping_hold_);
+    hold_is_unwritten_ = hold_is_unwritten_ && !keep_held(layout, held.load());
 }
 
 }  // namespace tanist

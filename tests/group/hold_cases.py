@@ -68,7 +68,7 @@ def a_hold_after_a_failed_apply_lasts_across_a_power_cut(lab):
 @case
 def a_hold_that_cannot_be_kept_still_stops_the_replica(lab):
     create('a/x.db', 1), lab.cluster(), os.makedirs('b/.group-tanist/hold/in_the_way')
-    assert 'only until its next start' in str(lab.tanist('hold', 'b'))
+    assert 'a restart ends the hold' in str(lab.tanist('hold', 'b'))
     delete_rows(lab), lab.must('backup', 'b', 'copy')
     assert values('copy/x.db') == [1] and lab.must('status', 'b')['late']['held']
 
@@ -126,3 +126,29 @@ def a_replica_that_awaits_a_sync_after_a_power_cut_shows_its_files_as_pending(la
         path.write_bytes(path.read_bytes().replace(blob[1000:1016], bytes(16)))
     lab.start('b'), eventually(lambda: 'its log has lost' in lab.problems('b'))
     assert lab.databases('b')['pending']
+
+
+@case
+def a_hold_that_is_late_still_says_that_it_is_not_kept(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        create('a/x.db', 1), lab.cluster()
+    os.symlink('b/.group-tanist/*', 'fails'), os.makedirs('b/.group-tanist/hold/in_the_way')
+    assert 'a restart ends the hold' in str(lab.tanist('hold', 'b'))
+
+
+@case
+def a_hold_that_was_not_kept_is_written_later(lab):
+    create('a/x.db', 1), lab.cluster(), os.makedirs('b/.group-tanist/hold/in_the_way')
+    assert 'error' in lab.tanist('hold', 'b')
+    shutil.rmtree('b/.group-tanist/hold'), delete_rows(lab), lab.stop('b')
+    assert rows_after_start(lab) == [1]
+
+
+@case
+def a_failed_release_leaves_the_status_and_the_next_start_in_agreement(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create('a/x.db', 1), lab.cluster(), lab.must('hold', 'b'), delete_rows(lab)
+    os.symlink('0 fsync:*/b/.group-tanist', 'fails')
+    assert 'error' in lab.tanist('hold', '--release', 'b')
+    os.remove('fails'), (late := lab.must('status', 'b')['late']), lab.stop('b')
+    assert late['held'] and rows_after_start(lab) == [1]
