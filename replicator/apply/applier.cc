@@ -300,7 +300,10 @@ Status Applier::set_bounded(bool bounded) {
     if (intent.target.position.lsn < cover_) return ok_status();
     intent_.set_bounded(bounded);
     Status written = intent_.write(intent, true);
-    if (!written) intent_.set_bounded(!bounded);
+    if (written) return written;
+    // The page cache may have the slot that the disk lacks. A slot without fsync wins their tie.
+    intent_.set_bounded(!bounded);
+    static_cast<void>(intent_.write(intent, false));
     return written;
 }
 

@@ -62,7 +62,7 @@ std::optional<Slot> decode_slot(ByteView bytes, int index) {
     return slot;
 }
 
-// The newest valid slot of [first, first + count).
+// The newest valid slot of [first, first + count). Of two equally new ones, it is the first.
 Result<std::optional<Slot>> newest_slot(const File& file, int first, int count) {
     std::optional<Slot> newest;
     for (int index = first; index < first + count; ++index) {

@@ -152,3 +152,11 @@ def a_failed_release_leaves_the_status_and_the_next_start_in_agreement(lab):
     assert 'error' in lab.tanist('hold', '--release', 'b')
     os.remove('fails'), (late := lab.must('status', 'b')['late']), lab.stop('b')
     assert late['held'] and rows_after_start(lab) == [1]
+
+
+@case
+def a_hold_warns_if_the_stop_could_not_sync_its_bound(lab):
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        create('a/x.db', 1), lab.cluster(), eventually(lambda: os.path.getsize('b/.group-wal') == 0)
+    os.symlink('b/.group-tanist/intent', 'fails'), lab.stop('b')
+    assert 'warning' in lab.must('hold', 'b')
