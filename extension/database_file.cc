@@ -286,9 +286,8 @@ void DatabaseFile::follow_files() {
 
 void DatabaseFile::follow_control() {
     if (!control) follow_files();
-    // After `forget-voters` an engine runs without a lease.
-    if (elects && control && control->lease_deadline_ns.load() == 0 &&
-        control->engine_state.load() == static_cast<uint32_t>(EngineState::running)) {
+    // After `forget-voters` an engine runs without a lease. It may have ended again.
+    if (elects && control && control->lease_deadline_ns == 0 && control->rules_published != 0) {
         const ActingAsOwner owner(layout.db);
         elects = has_voters(layout);
     }
@@ -302,7 +301,6 @@ void DatabaseFile::follow_control() {
     const ActingAsOwner owner(layout.db);
     std::optional<Control> present = gate.open_present_control(*this);
     if (!present) return;
-    elects = elects || (control && control->lease_deadline_ns.load() != 0) || has_voters(layout);
     take_control(std::move(*present));
     forget_absent_engine(*control, layout.ship_lock());
     prefer_rule_of_files(*this);
@@ -492,6 +490,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     auto node = read_node_file(file->layout.node());
     if (node.ok()) {
         file->node_role = node->role;
+        file->cluster = node->cluster;
         file->is_copy = TANIST_TRY(is_copy(file->layout, *node));
         if (file->is_copy) return file;
         TANIST_TRY(refuse_new_database(file->layout, *node));
@@ -528,6 +527,7 @@ Status activate_files(DatabaseFile& file) {
         const Result<NodeFile> now = node.ok() ? node : find_node(file.layout);
         if (!node.ok() && (!now.ok() || now->role != Role::replica)) return node.error();
         file.node_role = now->role;
+        file.cluster = now->cluster;
         if (now->role != Role::replica) file.leads_through = now->epoch.next();  // as after a boot
     }
     const Result<MemberList> members = read_member_list(file.layout);  // once: it is signed

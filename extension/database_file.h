@@ -87,6 +87,7 @@ struct DatabaseFile {
     int lock_level = 0;                    // lock on the database file: SQLITE_LOCK_...
     std::shared_ptr<void> exclusive_lock;  // while it has that lock without a WAL: see expect_wal()
     Role node_role = Role::unknown;
+    ClusterId cluster;  // of the node file that gave `node_role`
     Control control;
     // Only the control block tells what a replica's daemon has done to the file and its schema.
     // Without it, a node whose epoch is above this one may have been a replica since the open.

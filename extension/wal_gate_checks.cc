@@ -113,6 +113,10 @@ std::optional<Control> WalGate::open_present_control(DatabaseFile& file) {
     }
     // A new block has neither role nor lease until an engine has started on it.
     file.node_role = node->role;
+    // A voter may lose its list together with its block. Only another cluster is a new beginning.
+    const bool had_voters = file.elects || (file.control && file.control->lease_deadline_ns != 0);
+    const bool is_same = std::exchange(file.cluster, node->cluster) == node->cluster;
+    file.elects = (is_same && had_voters) || has_voters(file.layout);
     return std::move(*present);
 }
 

@@ -1,6 +1,6 @@
 """A connection outlives the node of its file, or its program has rights that access(2) does not see."""
 from groups import *
-from voter_cases import voters
+from voter_cases import elect, voters
 
 
 def is_refused_soon(db):
@@ -106,3 +106,21 @@ def an_attached_file_brings_no_dropped_replica_back(lab):
     lab.stop('a'), file.write_text(''), lab.start('a'), eventually(lambda: not lab.must('status', 'a')['replicas'])
     db.execute('INSERT INTO x.t VALUES(2)')
     assert lab.endpoint('b') not in str(lab.must('members', 'list', 'a'))
+
+
+def writes_soon(db):
+    db.execute('PRAGMA busy_timeout=0'), eventually(lambda: not failure(db, 'INSERT INTO t VALUES(2)'), 'it writes')
+
+
+@case
+def a_connection_of_a_voter_writes_after_a_set_up_without_voters(lab):
+    a = elect(lab, 'abw', 'async')[0]
+    insert(db := lab.connect(a + '/x.db'), 1), lab.kill(*'abw'), os.system(f'rm -rf {a}/.group*'), lab.must('init', a)
+    writes_soon(db)
+
+
+@case
+def an_idle_connection_writes_after_a_daemon_without_voters_has_come_and_gone(lab):
+    a = elect(lab, 'abw', 'async')[0]
+    insert(db := lab.connect(a + '/x.db'), 1), lab.kill(*'abw'), lab.must('members', 'forget-voters', a)
+    lab.serve(a, '--db', a), lab.streams(a, 0), lab.stop(a), writes_soon(db)
