@@ -43,6 +43,11 @@ std::string line_of_file(const Settings& file, const std::string& name) {
     return "# tanist.toml had " + name + " = " + toml_quote(setting_text(file, name)) + "\n";
 }
 
+// A comment, because nothing applies it.
+std::string line_of_replica(const std::string& endpoint) {
+    return "# replicas had " + toml_quote(endpoint) + "\n";
+}
+
 // A line that only spells the default out must not end an archive or its encryption.
 bool may_end_override(const Settings& file, const std::string& name) {
     return setting_text(file, name) != setting_text({}, name) ||
@@ -266,8 +271,18 @@ Result<ServiceWords> read_service_words(const Layout& layout) {
 }
 
 Status keep_service_settings(const Layout& layout, const Settings& service, bool has_config) {
-    const std::string config = has_config ? std::string(kConfigKey) + " = true\n" : "";
-    return keep_lines(layout.service(), differences(kServiceSettings, service) + config, "");
+    std::string text = differences(kServiceSettings, service);
+    if (has_config) text += std::string(kConfigKey) + " = true\n";
+    const Settings file = file_of(service);
+    for (const std::string& endpoint : service.replicas) {
+        if (std::ranges::count(file.replicas, endpoint) == 0) text += line_of_replica(endpoint);
+    }
+    return keep_lines(layout.service(), std::move(text), "");
+}
+
+bool is_replica_of_service(const Layout& layout, const std::string& endpoint) {
+    const Result<std::string> kept = read_rule(layout.service());
+    return kept && kept->find(line_of_replica(endpoint)) != std::string::npos;
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {

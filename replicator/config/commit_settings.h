@@ -11,7 +11,8 @@
 // changes in tanist.toml later, that line takes precedence again.
 //
 // A start by hand would drop a service's other settings, and some of them protect data. Those are
-// noted in <db>-tanist/service. Nothing obeys that file: it only completes the advice for a start.
+// noted in <db>-tanist/service. Nothing obeys that file: it completes the advice for a start, and
+// names the replicas that the next start would bring back.
 #pragma once
 
 #include <array>
@@ -61,6 +62,8 @@ struct ServiceWords {
 };
 Result<ServiceWords> read_service_words(const Layout& layout);
 Status keep_service_settings(const Layout& layout, const Settings& service, bool has_config);
+// True if the last service had this replica from its --config, environment or options.
+bool is_replica_of_service(const Layout& layout, const std::string& endpoint);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
 // there are none, removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);

@@ -1,6 +1,7 @@
 #include "replicator/peer/membership.h"
 
 #include "replicator/base/text/json_text.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
@@ -264,6 +265,9 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return refused(command.node + " is this primary; hand over first: tanist switchover " +
                        layout.argument() + " --to MEMBER");
     }
+    // Neither this process nor an application's engine has the options of the service.
+    if (member->plain && !command.force && is_replica_of_service(layout, member->endpoint))
+        return comes_back(member->endpoint);
     const Result<Settings> file = read_settings(layout.settings());
     if (member->plain && !command.force && !TANIST_TRY(is_ship_lock_held(layout.ship_lock())) &&
         file && std::ranges::count(file->replicas, member->endpoint) != 0)

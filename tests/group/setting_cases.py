@@ -266,3 +266,10 @@ def a_switchover_warns_only_of_an_ack_that_the_voters_do_not_impose(lab):
     elect(lab, 'abc', 'applied:1')
     assert 'ack=applied:1' in lab.must('switchover', 'a', '--to', 'b')['warning']
     assert 'warning' not in lab.must('switchover', 'b', '--to', 'c')
+
+
+@case
+def a_replica_of_an_option_is_not_reported_as_removed_while_the_service_is_stopped(lab):
+    name_replica_by_option(lab), lab.stop('a')
+    assert 'setting `replicas`' in str(lab.tanist('members', 'remove', A, lab.endpoint('b')))
+    lab.must('members', 'remove', A, lab.endpoint('b'), '--force')
