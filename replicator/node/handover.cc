@@ -489,6 +489,7 @@ void Handover::on(failover::action::Follow& order) {
         change_.give_way("epoch " + std::to_string(theirs.value) + " has another primary");
     }
     if (role_.file().role == Role::witness) site_.control->epoch.store(theirs.value);
+    confirm_resume(order.token);
     elected(theirs, order.token.leader());
 }
 

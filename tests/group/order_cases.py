@@ -78,3 +78,11 @@ def a_voter_that_steps_down_on_a_full_disk_keeps_its_unwritten_fence(lab):
         lab.tanist('fence', 'a'), eventually(lambda: not lab.must('status', 'a')['lease']), time.sleep(3)  # a demotion would be due
     eventually(lambda: is_read_only('a/x.db')), lab.start('b'), eventually(lambda: lab.must('status', 'a')['lease'] or lab.must('status', 'b')['lease'])
     assert why_not_opened(lab, 'a/x.db')
+
+
+@case
+def a_resume_on_a_full_disk_says_that_it_has_worked(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), end_audit_at_a_block('a')
+    with full_disk('a'):
+        lab.must('resume', 'a'), eventually(lambda: lab.leader() != 'a')
+        assert not lab.must('status', lab.leader())['failover']['policy']['paused']
