@@ -199,9 +199,13 @@ Status Node::start_threads() {
         invitations_ =
             TANIST_TRY(join_handler_.invite(endpoints_, options_.settings.invite_expires));
     }
-    if (control_->unfinished_hooks.load() != 0) role_.owe_hooks();
-    control_->unfinished_hooks.store(0);
+    const uint32_t unfinished = control_->unfinished_hooks.load();
+    if (unfinished != 0) role_.owe_hooks();
+    control_->unfinished_hooks.fetch_sub(unfinished);
+    const Role before = role_.file().role;
     TANIST_TRY(change_.start());
+    if (role_.file().role == before && !options_.hook_notice->empty())
+        control_.set_notice(Topic::hook, *options_.hook_notice);
     role_.run_missed_hooks();
     keep_replica_rule();
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
@@ -430,7 +434,8 @@ void Node::hand_over(Nanos patience) {
 void Node::stop(Nanos patience) {
     if (stopping_.exchange(true)) return;
     orders_.close();
-    if (thread_.joinable()) thread_.join();
+    const bool has_run = thread_.joinable();
+    if (has_run) thread_.join();
     commands_.stop();
     // A service that takes over ships the rest itself.
     const Instant began = boot_now();
@@ -446,6 +451,7 @@ void Node::stop(Nanos patience) {
         role_.run_hook(HookEvent::fence, "", "lease", 0);
     role_.stop(std::max(patience - (boot_now() - began), patience / 4));
     hooks_.stop();
+    if (has_run) *options_.hook_notice = control_.notice(Topic::hook);
     peer_auth_.close();
     ship_lock_.release();
 }

@@ -109,3 +109,21 @@ def a_late_hook_is_killed_although_its_shell_has_ended(lab):
 def a_program_that_a_hook_has_started_may_write_after_the_daemon_has_stopped(lab):
     os.mkfifo('go'), run_on_fence(lab, '(read word < go; head -c 1000000 /dev/zero && touch done) &', '1min')
     lab.stop('a'), pathlib.Path('go').write_text('now\n'), eventually(lambda: os.path.exists('done'))
+
+
+@case
+def a_failed_hook_is_still_shown_after_a_start_within_the_process(lab):
+    create('a/x.db'), lab.must('init', 'a'), lab.start('a', '--on-promote', 'false'), lab.must('fence', 'a'), lab.must('unfence', 'a')
+    eventually(lambda: lab.must('status', 'a').get('hook_failed')), os.remove('a/.group-tanist/control')
+    eventually(lambda: 'starts again' in open('a.log').read()), lab.streams('a', 0)
+    eventually(lambda: lab.must('status', 'a').get('hook_failed'), 'the notice is back')
+
+
+@case
+def an_interrupted_hook_runs_although_its_note_cannot_be_made(lab):
+    queue_on_promote(lab, 'ab'), lab.kill('a'), os.remove('slow'), os.symlink('0 open:*/missed-hook', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        lab.start('a', '--on-promote', TELL.format(lab.folder)), lab.stop('a')
+    assert told() == ['promote']
+    lab.start('a', '--on-promote', TELL.format(lab.folder)), lab.stop('a')
+    assert told() == ['promote']

@@ -218,14 +218,17 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                 is_repeat ? nullptr : &site_.control->unfinished_hooks);
 }
 
-// A full disk must not stop a change of role.
+// A full disk must not stop a change of role. The control block then keeps the debt until a boot.
 void RunningRole::owe_hooks() {
-    static_cast<void>(File::open(site_.layout.missed_hook(), File::Mode::create));
+    if (File::open(site_.layout.missed_hook(), File::Mode::create)) return;
+    if (!std::exchange(owes_in_block_, true)) ++site_.control->unfinished_hooks;
 }
 
 // A voter runs on_promote after its election.
 void RunningRole::run_missed_hooks() {
-    if (site_.options.stands_in || !path_exists(site_.layout.missed_hook())) return;
+    if (site_.options.stands_in) return;
+    if (!owes_in_block_ && !path_exists(site_.layout.missed_hook())) return;
+    if (std::exchange(owes_in_block_, false)) --site_.control->unfinished_hooks;
     if (file_.role != Role::primary) run_hook(HookEvent::fence, "", kMissed, 0);
     if (file_.role == Role::replica) run_hook(HookEvent::demote, "", kMissed, 0);
     if (file_.role == Role::primary && !site_.host.epoch_guard().votes())

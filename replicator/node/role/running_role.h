@@ -95,6 +95,7 @@ class RunningRole {
     bool is_announced_ = true;
     bool was_replica_ = false;  // at the last start of a role
     bool has_had_engine_ = false;
+    bool owes_in_block_ = false;    // owe_hooks() could make no file: see there
     bool may_be_outdated_ = false;  // after an error, the disk may have a newer file than file_
     // At most one is set.
     struct Running {

@@ -2,6 +2,8 @@
 // control block, and the node's link and keys.
 #pragma once
 
+#include <memory>
+
 #include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
 #include "replicator/os/layout.h"
@@ -24,6 +26,8 @@ struct NodeOptions {
     bool is_restart = false;  // within one process
     // Runs with ship.lock, before the start stores a setting or a consent.
     std::function<Status()> check_start = ok_status;
+    // The notice of a failed hook when the last node of this process stopped. Copies share it.
+    std::shared_ptr<std::string> hook_notice = std::make_shared<std::string>();
 };
 
 struct Site {
