@@ -326,6 +326,13 @@ Exit run_move(const Options& options) {
                        "; a move needs one owner, so end the database's programs, and copy it with "
                        "tanist backup");
     }
+    // Root has become the owner of the file.
+    if (from && own && has_left_root() && *own != acting_user()) {
+        return refused(old.db + " belongs to user " + std::to_string(acting_user()) +
+                       ", and its group to user " + std::to_string(*own) +
+                       "; a move needs one owner, so end the database's programs, and run: chown " +
+                       std::to_string(*own) + " " + old.db);
+    }
     if (!from || !to) {
         return invalid((from ? next.db : old.db) +
                        " matches the patterns of no group; see: tanist init --help");

@@ -67,3 +67,11 @@ def a_seed_of_a_groups_replica_becomes_private_and_no_other_file_does(lab):
 def init_names_an_empty_subdirectory_on_fuse(lab):
     fuse(lab, 'store', 'a/eu')
     assert 'FUSE' in str(lab.must('init', 'a', '--pattern', 'eu/*.db')['warnings'])
+
+
+@case
+def a_move_by_root_names_the_owners_of_a_file_and_its_group(lab):
+    if os.geteuid() != 0:
+        raise Skipped('it must change its user')
+    create('a/x.db', 1), lab.cluster('a'), lab.cluster('c'), os.chmod('.', 0o755), shutil.chown('a/x.db', 'nobody')
+    assert 'a move needs one owner' in lab.tanist('move', 'a/x.db', '--to', 'c')['error']['message']
