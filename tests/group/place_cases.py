@@ -75,3 +75,26 @@ def a_move_by_root_names_the_owners_of_a_file_and_its_group(lab):
         raise Skipped('it must change its user')
     create('a/x.db', 1), lab.cluster('a'), lab.cluster('c'), os.chmod('.', 0o755), shutil.chown('a/x.db', 'nobody')
     assert 'a move needs one owner' in lab.tanist('move', 'a/x.db', '--to', 'c')['error']['message']
+
+
+@case
+def the_doctor_names_a_damaged_list_of_files_that_are_behind(lab):
+    create('a/x.db', 1), lab.cluster('a'), lab.stop('a'), pathlib.Path('a/.group-tanist/behind').write_text('x.d')
+    assert 'behind is damaged' in failed(lab, 'a')
+
+
+def init_two_directories(lab):
+    os.mkdir('a/us'), create('a/eu/x.db'), create('a/us/y.db'), lab.must('init', 'a', '--pattern', 'eu/*.db', '--pattern', 'us/*.db')
+
+
+@case
+def the_doctor_of_one_database_names_only_its_full_disk(lab):
+    lab.small_disk('a/eu'), init_two_directories(lab)
+    with full_disk('a/eu'):
+        assert ['free in' in failed(lab, path) for path in ('a/eu/x.db', 'a/us/y.db')] == [True, False]
+
+
+@case
+def the_doctor_of_one_database_names_only_its_file_system(lab):
+    fuse(lab, 'store', 'a/eu'), init_two_directories(lab)
+    assert ['FUSE' in failed(lab, path) for path in ('a/eu/x.db', 'a/us/y.db')] == [True, False]

@@ -33,6 +33,7 @@ void find_group_files(const Layout& layout, const std::string& only, Findings& f
                            "remove that cause, unless you have; the next daemon looks again");
     }
     const Result<NameSet> behind = is_served ? NameSet() : read_behind(layout);
+    if (!behind) findings.fails("group", behind.error().message, "");
     if (behind && (only.empty() ? !behind->empty() : behind->contains(only))) {
         findings.fails(
             "group",
@@ -74,7 +75,7 @@ Exit run_doctor(const Options& options) {
     TANIST_TRY(enter_place(options.target));
     Findings findings;
     if (has_data) find_sqlite_version(findings);
-    find_place(layout, findings);
+    find_place(layout, options.only, findings);
     const auto of_place = std::ssize(findings);
     findings.insert(findings.end(), processes.begin(), processes.end());
     if (has_data) find_database(layout, findings);

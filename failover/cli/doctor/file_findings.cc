@@ -37,7 +37,8 @@ void find_checksums(const Layout& layout, const std::vector<std::string>& names,
 }
 
 // For a single database, these stop the set-up. In a group, the other databases go on.
-void find_unusable(const Layout& group, const std::vector<std::string>& names, Findings& findings) {
+void find_unusable(const Layout& group, const std::string& only,
+                   const std::vector<std::string>& names, Findings& findings) {
     NameSet foreign;
     for (const std::string& name : names) {
         const std::string path = group.path_of(name);
@@ -50,6 +51,7 @@ void find_unusable(const Layout& group, const std::vector<std::string>& names, F
     }
     const Result<Patterns> patterns = Patterns::read(group);
     for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {
+        if (!only.empty() && directory != directory_part(only)) continue;
         if (directory.empty() || !path_exists(group.path_of(directory))) continue;
         const std::string why = why_file_system_is_unsafe(group.path_of(directory));
         if (why.empty()) continue;
@@ -126,7 +128,7 @@ void find_files(const Layout& layout, const std::string& only, Findings& finding
     }
     find_checksums(layout, names, findings);
     if (!layout.is_group()) return;
-    find_unusable(layout, names, findings);
+    find_unusable(layout, only, names, findings);
     find_exclusive_locks(layout, names, findings);
     find_unmatched(layout, findings);
 }

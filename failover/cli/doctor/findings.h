@@ -51,7 +51,7 @@ void find_links(const Layout& layout, const Json& status, std::vector<PolledStat
                 Findings& findings);
 void find_own_address(const Layout& layout, const Json& status, Findings& findings);
 // place_findings.cc: file system, directory, disk space.
-void find_place(const Layout& layout, Findings& findings);
+void find_place(const Layout& layout, const std::string& only, Findings& findings);
 // process_findings.cc: which programs have the database open, and whether their writes are
 // replicated.
 void find_processes(const Layout& layout, const std::string& only, Findings& findings);

@@ -97,12 +97,13 @@ void find_literal_uris(const Layout& layout, const std::string& directory, Findi
 }
 
 // A group's subdirectories may lie on other disks than its pack.
-void find_subdirectories(const Layout& layout, Findings& findings) {
+void find_subdirectories(const Layout& layout, const std::string& only, Findings& findings) {
     const Result<Patterns> patterns = Patterns::read(layout);
     const Result<FileStat> root = stat_path(layout.root());
     if (!patterns || !root) return;  // other findings report that
     std::set<uint64_t> devices{root->device};
     for (const std::string& below : patterns->directories()) {
+        if (!only.empty() && below != directory_part(only)) continue;
         const std::string directory = layout.path_of(below);
         const Result<FileStat> found = stat_path(directory);
         if (below.empty() || !found) continue;
@@ -117,7 +118,7 @@ void find_subdirectories(const Layout& layout, Findings& findings) {
 
 }  // namespace
 
-void find_place(const Layout& layout, Findings& findings) {
+void find_place(const Layout& layout, const std::string& only, Findings& findings) {
     const std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (unsafe.empty()) {
         findings.passes("file system", "local");
@@ -128,7 +129,7 @@ void find_place(const Layout& layout, Findings& findings) {
         findings.fails("side files", hidden, "as it says");
     }
     find_literal_uris(layout, directory_of(layout.db), findings);
-    if (layout.is_group()) find_subdirectories(layout, findings);
+    if (layout.is_group()) find_subdirectories(layout, only, findings);
     find_directory(layout, findings);
     find_untrusted_files(layout, findings);
     find_space(layout, findings);
