@@ -41,7 +41,7 @@ Status Elections::open(const NodeKey& self) {
     may_be_deposed_ = !is_missing_or_empty(site_.layout.forgot_voters());
     // A killed daemon may have left a control block that shows a primary with an open gate.
     site_.control.set_failover("");
-    if (!site_.options.is_restart) site_.control->paused_in.store(0);
+    if (!site_.options.is_restart) site_.control->is_paused.store(0);
     auto found = TANIST_TRY(find_own_voters(site_.layout, self_));
     (found.missing.empty() ? list_id_ : at_least_) = found.id;
     missing_ = found.missing;

@@ -63,7 +63,7 @@ void Handover::carry_out(node_order::Leave& order) {
         }
         if (host->view().leader != failover::LeaderPhase::open) return order.done(false);
     }
-    if (elections_.manual() && site_.control->paused_in != 0) return order.done(false);
+    if (elections_.manual() && site_.control->is_paused != 0) return order.done(false);
     // A replica on this machine stops with the machine. A handover would only take the database
     // from the application.
     const auto is_local = [](const Member& m) {
@@ -120,9 +120,8 @@ Status Handover::execute(PendingCommand& begun) {
         if (!role_.engine())
             return refused(site_.layout.named() + " is not the primary; run this on its machine");
         const bool pause = command.kind == Kind::pause;
-        const uint64_t epoch = pause ? role_.file().epoch.value : 0;
         begun.result["paused"] = pause;
-        begun.result["already"] = (site_.control->paused_in.exchange(epoch) != 0) == pause;
+        begun.result["already"] = (site_.control->is_paused.exchange(pause) != 0) == pause;
         begun.result["manual"] = true;
         return ok_status();
     }

@@ -208,7 +208,7 @@ Status Elections::found() {
     // The founder must win the first election, and new voters know of no pause.
     if (site_.settings.failover.nofailover)
         return refused("this primary has nofailover; remove that setting, or switch over");
-    if (site_.control->paused_in != 0)
+    if (site_.control->is_paused != 0)
         return Error{Errc::busy, "elections are paused (tanist resume)"};
     const std::vector<Member> members = other_members();
     if (members.empty()) return refused("there is no other member yet");

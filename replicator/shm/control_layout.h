@@ -508,8 +508,8 @@ struct ControlBlock {
     std::atomic<uint64_t> index_inode;
     std::atomic<uint64_t> wal_inode;
     ControlPrimaryFile primary_file;
-    // Manual failover: the epoch of a pause, which lasts until the daemon ends or follows. 0: none.
-    std::atomic<uint64_t> paused_in;
+    // Manual failover. Not 0: a pause, which lasts until the daemon ends or follows.
+    std::atomic<uint64_t> is_paused;
     // Replica, boot clock: its last message, if the heartbeats say that the primary is open. Or 0.
     std::atomic<int64_t> heard_open_ns;
     ControlUncaptured uncaptured;

@@ -401,7 +401,7 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     if (text(json["failover"], "role") != "replica")
         add_problem(json, "commits", why_commits_fail(json));
     add_notice(json, describe_bypass(control));
-    if (control->paused_in != 0 && role != Role::replica && !control->rule_follows_files)
+    if (control->is_paused != 0 && role != Role::replica && !control->rule_follows_files)
         add_notice(json,
                    "paused: the next stop does not hand over; `tanist resume` ends the pause");
 }

@@ -125,7 +125,7 @@ Status RunningRole::start_replica() {
     site_.control.forget_risk();  // a later engine must not count an earlier role's lag
     site_.control->degraded.store(0);
     site_.control->fence_is_unwritten.store(0);
-    site_.control->paused_in.store(0);
+    site_.control->is_paused.store(0);
     site_.control->primary_file.inode.store(0);
     site_.control->order.store({});
     site_.control->rule_of_file.store(commit_settings_hash(site_.settings));
