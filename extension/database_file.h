@@ -14,6 +14,7 @@
 #include <string>
 
 #include "extension/commit_wait.h"
+#include "extension/connection_choices.h"
 #include "extension/host/engine_starter.h"
 #include "extension/wal_file.h"
 #include "extension/wal_gate.h"
@@ -97,6 +98,8 @@ struct DatabaseFile {
     WalGate gate;
     // Values of kCommitSettings that this process or connection chose itself, by name.
     std::map<std::string, std::string> chosen;
+    ConnectionChoices of_connection;
+    CommitPolicy policy() const { return of_connection.policy_of(*this); }  // of the next commit
     uint64_t obeyed_commit = 0;  // the control block's words that `settings` follows
     uint64_t obeyed_lag = 0;
     std::optional<uint32_t> outdated_rule;  // rules_published, if `settings` has a newer rule

@@ -145,7 +145,10 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
         file.own_archive = to_string(file.settings.archive.location_for(file.layout.db));
     for (const char* name : kCommitSettings) {
         if (const auto said = from_environment(environment_name(name))) file.chosen[name] = *said;
-        if (const auto value = uri(name)) file.chosen[name] = *value;
+        if (const auto value = uri(name)) {
+            file.chosen[name] = *value;
+            file.of_connection.record(name);
+        }
         if (file.chosen.contains(name)) {
             TANIST_TRY(apply_setting(file.settings, name, file.chosen[name]));
         }

@@ -159,7 +159,7 @@ Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted)
                        "\" is no position: write EPOCH:LSN, as "
                        "`tanist_position` says it on the primary");
     }
-    const Instant deadline = boot_now() + file.settings.commit.timeout;
+    const Instant deadline = boot_now() + file.policy().timeout;
     while (true) {
         const uint32_t tick =
             file.control ? file.control->captured_tick.load(std::memory_order_seq_cst) : 0;
@@ -174,7 +174,7 @@ Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted)
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) {
             return Error{Errc::unreachable, "position " + wanted + " was not reached within " +
-                                                duration_text(file.settings.commit.timeout) +
+                                                duration_text(file.policy().timeout) +
                                                 "; this database is at " + *reached};
         }
         await_captured(file.control, tick, 20ms, left);
@@ -191,8 +191,12 @@ Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,
         if (name == "ack") TANIST_TRY(file.check_rule(changed.commit.rule));
         file.settings.commit = changed.commit;
         file.chosen[name] = *value;
+        file.of_connection.record(name);
     }
-    return setting_text(file.settings, name);
+    file.of_connection.share(file);
+    Settings in_force = file.settings;
+    in_force.commit = file.policy();
+    return setting_text(in_force, name);
 }
 
 int run_pragma(DatabaseFile& file, char** words) {

@@ -54,7 +54,7 @@ bool needs_comparison(const DatabaseFile& file) {
 // an engine has found missing commits.
 bool engine_has_compared(DatabaseFile& file) {
     // The first commit that waits must not create the file `waited` before the engine has looked.
-    const bool must_wait = file.settings.commit.rule.waits() || needs_comparison(file);
+    const bool must_wait = file.policy().rule.waits() || needs_comparison(file);
     if (!must_wait && !is_wal_refused(file)) return true;
     const std::string before = std::exchange(file.last_error, "");
     const Instant deadline = boot_now() + kEngineStartsWithin;  // without a busy timeout

@@ -111,7 +111,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         if (!exclusive && checks_read_ && was_emptied(file, real)) return SQLITE_READONLY_DBMOVED;
         if (!exclusive) drain_.forget_commit();
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
-        if (reads) turn_.about_to_read(turn_of(file), alone && file.settings.commit.pipelines());
+        if (reads) turn_.about_to_read(turn_of(file), alone && file.policy().pipelines());
         if (exclusive && first == kLockWrite) {
             rc = take_write(file, real);
         } else if (exclusive && first == kFirstRestartSlot && count == kRestartSlots) {
@@ -244,7 +244,7 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     if (lines_up) turn_.asked_to_write(turn_of(file), rc == SQLITE_OK && !is_refused);
     const bool tries_again = file.busy_handler != nullptr && file.busy_handler[0] != nullptr;
     if (is_refused && writer && tries_again && region0_ != nullptr)
-        turn_.was_refused(word(kChangeAt), file.settings.commit.rule.waits(), boot_now());
+        turn_.was_refused(word(kChangeAt), file.policy().rule.waits(), boot_now());
     if (rc != SQLITE_OK) return rc;
     if (const int refusal = may_keep_write(file, writer); refusal != SQLITE_OK) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);

@@ -156,7 +156,7 @@ bool WalGate::has_lost_node(DatabaseFile& file) {
 // lasts, because another connection may begin a new database in the file.
 bool WalGate::was_emptied(DatabaseFile& file, sqlite3_file* real) {
     // An fstat() takes 2 us, so commits that do not wait check once in a tick of the coarse clock.
-    if (!checks_read_ && !file.settings.commit.rule.waits()) {
+    if (!checks_read_ && !file.policy().rule.waits()) {
         const int64_t now_ns = coarse_now_ns();
         if (std::exchange(size_checked_ns_, now_ns) == now_ns) return false;
     }

@@ -152,7 +152,7 @@ int check_sync_without_wal(DatabaseFile& file, sqlite3_file* real, bool has_supe
     if (file.group_pauses() || !file.may_commit()) return kReadOnlyHere;
     if (file.has_lost_name()) return SQLITE_READONLY_DBMOVED;
     // With a super-journal, SQLite would ignore that the commit is not confirmed.
-    if (!has_super_journal || !file.settings.commit.rule.waits()) return SQLITE_OK;
+    if (!has_super_journal || !file.policy().rule.waits()) return SQLITE_OK;
     file.last_error = file.opened_as +
                       " is new, so a commit that waits cannot write it together with another file "
                       "without a WAL; run PRAGMA journal_mode=WAL for each new file first";

@@ -81,7 +81,7 @@ Status begin_to_wait(DatabaseFile& file, sqlite3_file* real) {
 void CommitWait::after_sleep(DatabaseFile& file) {
     if (!file.in_group() || engine_sign(*file.control) != EngineSign::at_work)
         file.engine_after_commit(true);
-    report_policy(file.control, file.settings.commit, boot_now());
+    report_policy(file.control, file.policy(), boot_now());
 }
 
 std::string CommitWait::sentence(const CommitPolicy& policy, const std::string& how_it_ended,
@@ -124,25 +124,25 @@ const char* to_string(LastCommit last) {
 
 int CommitWait::may_begin(DatabaseFile& file, sqlite3_file* real) {
     file.obey_engine();
+    file.of_connection.share(file);
     // The connection may have been opened on a replica. After an error the next write tries again.
     if (file.role() == Role::primary) static_cast<void>(keep_archive_settings(file));
     if (const int rc = start_checks_.await(file); rc != SQLITE_OK) return rc;
-    return file.settings.commit.rule.waits() ? may_wait(file, real) : SQLITE_OK;
+    return file.policy().rule.waits() ? may_wait(file, real) : SQLITE_OK;
 }
 
 int CommitWait::may_wait(DatabaseFile& file, sqlite3_file* real) {
-    if (file.control) report_policy(file.control, file.settings.commit, boot_now());
-    Status possible = check_commit_mode(file.layout, file.settings.commit);
-    const bool is_ordered = file.control && is_waived(file.control, file.settings.commit.rule);
-    if (possible && file.settings.commit.on_timeout == OnTimeout::fail && !is_ordered)
-        possible = file.check_rule(file.settings.commit.rule);
+    if (file.control) report_policy(file.control, file.policy(), boot_now());
+    Status possible = check_commit_mode(file.layout, file.policy());
+    const bool is_ordered = file.control && is_waived(file.control, file.policy().rule);
+    if (possible && file.policy().on_timeout == OnTimeout::fail && !is_ordered)
+        possible = file.check_rule(file.policy().rule);
     if (possible.ok() && !file.control) {
         possible = invalid(
             "the control block of " + file.layout.db +
             " is not there, so no commit can wait; see the engine's log, and open it again");
     }
-    if (possible.ok() && file.settings.commit.mode == CommitMode::before_visible &&
-        file.wal == nullptr) {
+    if (possible.ok() && file.policy().mode == CommitMode::before_visible && file.wal == nullptr) {
         possible = invalid("the WAL of " + file.layout.db +
                            " was opened without the VFS tanist, so no commit can "
                            "be held back");
@@ -170,7 +170,7 @@ void CommitWait::began(DatabaseFile& file) {
     last_write_ = {};
     new_wal_.reset();
     word_ = 0;
-    policy_ = file.settings.commit;
+    policy_ = file.policy();
     degraded_ = false;
     withholds_ = urgent_ = is_gathered_ = false;
     if (!file.control) return;
@@ -328,7 +328,7 @@ int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
 
 // A group has no file that tells of other connections' commits.
 bool CommitWait::has_confirmed_commits(const DatabaseFile& file) const {
-    return marked_ || file.settings.commit.rule.waits() ||
+    return marked_ || file.policy().rule.waits() ||
            (!file.in_group() && path_exists(file.layout.waited()));
 }
 

@@ -95,6 +95,7 @@ int connection_opened(sqlite3* db, char** sentence, const sqlite3_api_routines*)
         const bool is_ours = with_database(db, "main", [&](DatabaseFile& file) {
             if (file.is_main) warn_of_shared_cache(file);
             done = file.refusal.empty() ? activate(db, file) : refused(file.refusal);
+            file.of_connection.share(file);
         });
         if (!is_ours) done = check_plain(db);
         if (done.ok()) return SQLITE_OK;

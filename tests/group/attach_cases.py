@@ -29,7 +29,8 @@ def a_timeout_damages_no_file_that_has_committed_before(lab):
 @case
 def a_timeout_damages_no_other_database_of_the_group(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster()
-    stays_intact(*time_out_beside_select(lab, 'a/x.db', 'a/y.db', 'main'), 'other')
+    db, select = time_out_beside_select(lab, 'a/x.db', 'file:a/y.db?ack=async', 'main')
+    stays_intact(db, select, 'other')
     lab.start('b'), shows('b/y.db', 2)
 
 
@@ -49,7 +50,7 @@ def journal_mode_wal_reaches_the_attached_files_of_a_single_database(lab):
 
 @case
 def a_timeout_damages_no_file_that_another_connection_reads_through_its_cache(lab):
-    create('a/x.db'), create('a/y.db'), lab.cluster(), lab.kill('b'), (shared := 'file:a/y.db?cache=shared')
+    create('a/x.db'), create('a/y.db'), lab.cluster(), lab.kill('b'), (shared := 'file:a/y.db?cache=shared&ack=async')
     select = lab.connect(shared).execute('SELECT name FROM sqlite_master')
     (db := lab.waiting('a/x.db')).executescript(f"""ATTACH '{shared}' AS y; PRAGMA tanist_ack_timeout='50ms';
         BEGIN; INSERT INTO t VALUES(1); INSERT INTO y.ballast VALUES(randomblob(20000))""")
@@ -84,3 +85,40 @@ def a_timeout_loses_no_row_that_comes_from_an_earlier_wal_file(lab):
         PRAGMA x.tanist_ack='durable:1'; PRAGMA x.tanist_commit_mode=pipelined; PRAGMA x.tanist_ack_timeout='50ms';
         BEGIN; INSERT INTO x.t SELECT * FROM main.t; DELETE FROM main.t; INSERT INTO other.t VALUES(2)""")
     assert failure(db, 'COMMIT') and values('a/x.db') == [1]
+
+
+def attach_beside_dead_replica(lab, main='a/x.db', **settings):
+    create('a/x.db'), create('a/y.db'), lab.cluster(ack_timeout='50ms', **settings), lab.kill('b')
+    return lab.connect(main).executescript("ATTACH 'a/y.db' AS y")
+
+
+@case
+def the_ack_of_a_connection_holds_for_the_attached_databases_of_its_group(lab):
+    (db := attach_beside_dead_replica(lab)).execute('INSERT INTO y.t VALUES(1)')
+    db.execute("SELECT tanist_ack('durable:1')")
+    assert failure(db, 'INSERT INTO y.t VALUES(2)') == UNCONFIRMED
+    assert db.execute('SELECT tanist_last_commit()').fetchall() == [('unconfirmed',)]
+    assert db.execute('PRAGMA y.tanist_ack').fetchall() == [('durable:1',)]
+    db.execute("SELECT tanist_ack('async')"), db.execute('INSERT INTO y.t VALUES(3)')
+
+
+@case
+def the_ack_of_a_uri_holds_for_later_attached_databases_and_for_no_other_connection(lab):
+    db = attach_beside_dead_replica(lab, 'file:a/x.db?ack=durable:1')
+    lab.connect('a/x.db').executescript("ATTACH 'a/y.db' AS y; INSERT INTO y.t VALUES(1)")
+    assert failure(db, 'INSERT INTO y.t VALUES(2)') == UNCONFIRMED
+    assert failure(db, "VACUUM INTO 'a/z.db'") == UNCONFIRMED
+
+
+@case
+def an_attached_database_keeps_its_own_choice(lab):
+    db = attach_beside_dead_replica(lab).executescript("PRAGMA y.tanist_ack=async; PRAGMA tanist_ack='durable:1'")
+    db.execute('INSERT INTO y.t VALUES(1)')
+    assert failure(db, 'INSERT INTO main.t VALUES(1)') == UNCONFIRMED
+
+
+@case
+def an_attached_database_takes_no_weaker_choice(lab):
+    db = attach_beside_dead_replica(lab, ack='durable:1').executescript('PRAGMA tanist_ack=async; PRAGMA tanist_on_timeout=degrade')
+    db.execute('INSERT INTO main.t VALUES(1)')
+    assert failure(db, 'INSERT INTO y.t VALUES(1)') == UNCONFIRMED
