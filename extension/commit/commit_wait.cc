@@ -112,7 +112,9 @@ bool CommitWait::takes_voters_number(const Control& control, Instant deadline) c
 }
 
 bool CommitWait::passes_unconfirmed(const Control& control, bool timed_out) const {
-    return is_waived(control, policy_.rule) || (timed_out && may_degrade(control));
+    if (is_waived(control, policy_.rule)) return true;
+    return may_degrade(control) &&
+           (timed_out || is_given_up(control, control->degraded, policy_.rule));
 }
 
 const char* to_string(LastCommit last) {
@@ -180,9 +182,7 @@ void CommitWait::began(DatabaseFile& file) {
         resolve_leftover(file);
     }
     if (!policy_.rule.waits()) return;
-    degraded_ = is_waived(file.control, policy_.rule) ||
-                (may_degrade(file.control) &&
-                 is_given_up(file.control, file.control->degraded, policy_.rule));
+    degraded_ = passes_unconfirmed(file.control, false);
     urgent_ = !degraded_;
     needs_log_ = is_kept_by_vote(file.control, policy_.rule);
     withholds_ = urgent_ && policy_.mode == CommitMode::before_visible && file.wal != nullptr;
@@ -395,7 +395,7 @@ uint64_t CommitWait::held_frames(const DatabaseFile& file) {
 bool CommitWait::post(DatabaseFile& file, uint32_t page_bytes, Instant deadline) {
     // The same events end this wait as the one in await_grant().
     while (!settle_slot(file, std::min(deadline, boot_now() + kEnginePoll))) {
-        if (boot_now() >= deadline || !file.may_commit() || is_waived(file.control, policy_.rule))
+        if (boot_now() >= deadline || !file.may_commit() || passes_unconfirmed(file.control, false))
             return false;
     }
     const auto header = read_wal_index_header(file.gate.region());

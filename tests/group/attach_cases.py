@@ -122,3 +122,10 @@ def an_attached_database_takes_no_weaker_choice(lab):
     db = attach_beside_dead_replica(lab, ack='durable:1').executescript('PRAGMA tanist_ack=async; PRAGMA tanist_on_timeout=degrade')
     db.execute('INSERT INTO main.t VALUES(1)')
     assert failure(db, 'INSERT INTO y.t VALUES(1)') == UNCONFIRMED
+
+
+@case
+def a_commit_to_several_databases_degrades_after_one_timeout(lab):
+    attach_beside_dead_replica(lab, ack='durable:1', on_timeout='degrade').close()
+    beside(lambda: lab.connect('a/x.db').executescript("""ATTACH 'a/y.db' AS y; PRAGMA y.tanist_ack_timeout='1h';
+        BEGIN; INSERT INTO main.t VALUES(1); INSERT INTO y.t VALUES(1); COMMIT""").close()).result(PATIENCE)
