@@ -53,8 +53,13 @@ def the_next_service_runs_a_hook_that_waited_at_a_kill(lab):
 @case
 def a_hook_that_kills_its_daemon_is_repeated_only_once(lab):
     create('a/x.db'), lab.must('init', 'a'), (hook := ('--on-fence', TELL.format(lab.folder) + '; kill -9 $PPID'))
-    lab.start('a', *hook), lab.tanist('fence', 'a'), lab.nodes['a'].wait()
-    lab.spawn([lab.build + '/tanistd', '--db', 'a', *hook], 'a.log').wait(PATIENCE), lab.start('a', *hook), lab.stop('a')
+    lab.start('a', *hook), lab.tanist('fence', 'a'), lab.nodes['a'].wait(), os.symlink('missed-hook', 'hangs')
+    with lab.failing_disk(REMOVALS_HANG='hangs'):
+        second = lab.spawn([lab.build + '/tanistd', '--db', 'a', *hook], 'a.log')
+    eventually(lambda: os.path.exists('hangs.seen') or second.poll())
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        second.wait(1)  # no hook may run yet
+    os.remove('hangs'), second.wait(PATIENCE), lab.start('a', *hook), lab.stop('a')
     assert told() == ['fence', 'fence']
 
 

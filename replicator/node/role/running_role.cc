@@ -229,11 +229,12 @@ void RunningRole::run_missed_hooks() {
     if (site_.options.stands_in) return;
     if (!owes_in_block_ && !path_exists(site_.layout.missed_hook())) return;
     if (std::exchange(owes_in_block_, false)) --site_.control->unfinished_hooks;
+    // The file goes first, because a hook has its own thread, and may kill this daemon at once.
+    static_cast<void>(remove_path(site_.layout.missed_hook()));
     if (file_.role != Role::primary) run_hook(HookEvent::fence, "", kMissed, 0);
     if (file_.role == Role::replica) run_hook(HookEvent::demote, "", kMissed, 0);
     if (file_.role == Role::primary && !site_.host.epoch_guard().votes())
         run_hook(HookEvent::promote, site_.host.own_endpoint(), kMissed, 0);
-    static_cast<void>(remove_path(site_.layout.missed_hook()));
 }
 
 // -- any thread
