@@ -207,6 +207,8 @@ void Voter::encourage(const VoteAsk& ask) {
 void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
     const Vote vote{ask.terms.epoch, to, ask.terms.nonce};
     if (vote != hard_state_.voted) {
+        if (promise_ && promise_->leader == to && !config_.manual())
+            ended_promise_ = Promise{to, promise_->epoch, promise_ends_for(self(), nullptr)};
         promise_epoch(ask.terms.epoch);
         // On slow disks each new election would end the last. But a candidate that tries again may
         // be unable to win, and must not keep the others from trying.
@@ -221,8 +223,11 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
     }
     // A successor is silent while it stores its token. A slow disk must not cost it the role.
     const Nanos for_successor = is_successor(to) ? released_at_ + timing_.promise - now_ : Nanos(0);
-    be_patient(to,
-               std::max({kGrantPatienceRounds * timing_.round, grant_patience_, for_successor}));
+    // The same holds for a founder, or a leader that stands again. This vote has ended its promise.
+    const Nanos for_leader =
+        ended_promise_ && ended_promise_->leader == to ? ended_promise_->until - now_ : Nanos(0);
+    be_patient(to, std::max({kGrantPatienceRounds * timing_.round, grant_patience_, for_successor,
+                             for_leader}));
     const Grant grant =
         make_grant(ask.terms, counts_as_data(), hard_state_.policy, context_.signer);
     reply(promised_serial_, to, VoteGrant{ask.terms.epoch, ask.terms.nonce, grant});

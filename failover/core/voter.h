@@ -166,6 +166,7 @@ class Voter : NodePart {
     std::pair<Epoch, NodeKey> greeted_;
     Epoch highest_seen_;  // in any authenticated message
     std::optional<Promise> promise_;
+    std::optional<Promise> ended_promise_;  // by a vote for its own leader
     Instant withhold_until_{0};
     NodeKey patience_for_;  // until patience_until_ no other node gets a pre-vote
     Instant patience_until_{0};

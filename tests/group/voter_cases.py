@@ -30,6 +30,13 @@ def remove(lab, primary, nodes):
 
 
 @case
+def a_founder_with_a_slow_disk_leads_first(lab):
+    os.symlink('a/.group-tanist/token*', 'slow')
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        assert elect(lab, 'abc', 'durable:1') == 'abc' and os.path.exists('slow.seen')
+
+
+@case
 def voters_get_their_k_from_a_primary_with_weaker_settings(lab):
     a, b, c = elect(lab, 'abc', 'durable:2')
     restart_with(lab, b, ack='durable:1'), lab.streams(a, 2)
