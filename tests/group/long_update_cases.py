@@ -7,9 +7,9 @@ SYS_CACHESTAT = 451
 
 
 def set_up(lab, megabytes=0):
-    """The links `slow` and `hangs` name a file. `slow` counts for a new file, and `hangs` for a WAL."""
+    """The links `slow`, `holds` and `hangs` name a file. The first two count for a new file, and `hangs` for a WAL."""
     create('a/x.db'), create('a/y.db', 1, megabytes=megabytes)
-    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow', WRITES_HANG='hangs'):
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow', OWN_WRITES_HANG='holds', WRITES_HANG='hangs'):
         lab.cluster()
 
 
@@ -21,9 +21,14 @@ def begin_new_file(megabytes):
     return first
 
 
+def hold():
+    """The update of z.db stands still, so it cannot end while the primary is slow."""
+    os.symlink('b/.z.db-tanist-new', 'holds')
+
+
 def read_on(lab):
-    """The replica's pack gets all commits, and the update then reads another MiB."""
-    eventually(lambda: not lab.databases('a')['pending']), insert(lab.waiting('a/x.db', 'applied:1'), 0)
+    """The replica's pack gets all commits, and the held update then reads another MiB."""
+    eventually(lambda: not lab.databases('a')['pending']), insert(lab.waiting('a/x.db', 'applied:1'), 0), os.remove('holds')
     for _ in range(2):
         os.remove('slow.seen'), eventually(lambda: os.path.exists('slow.seen'))
 
@@ -79,7 +84,7 @@ for name, change in {
         set_up(lab), os.symlink('b/z.db-wal', 'hangs')
         first = begin_new_file(60)
         for statement in change.split(';'):
-            lab.waiting('a/z.db').execute(statement), read_on(lab)
+            hold(), lab.waiting('a/z.db').execute(statement), read_on(lab)
         os.remove('slow'), eventually(lambda: os.path.exists('hangs.seen'))
         assert digest('b/z.db') == first
         os.remove('hangs'), become_equal('a', 'b')
@@ -89,7 +94,7 @@ for name, change in {
 
 @case
 def a_long_update_ends_although_its_database_is_deleted_and_erased(lab):
-    set_up(lab), begin_new_file(40), os.remove('a/z.db'), eventually(lambda: lab.databases('a')['removed'])
+    set_up(lab), begin_new_file(40), hold(), os.remove('a/z.db'), eventually(lambda: lab.databases('a')['removed'])
     read_on(lab), os.remove('slow'), eventually(lambda: removed('b') == [[1]])
     with stock(glob.glob('b/.group-tanist/removed/*.db')[0]) as copy:
         assert copy.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
