@@ -110,10 +110,10 @@ def an_unused_connection_to_a_groups_database_holds_no_lock_that_a_child_would_l
 @case
 def a_writer_that_never_pauses_starves_no_other_writer_of_a_groups_database(lab):
     create('a/x.db'), lab.cluster(), (db := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
-    slow = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) SELECT -max(i) FROM n'
-    lab.spawn([sys.executable, '-c', f"""import sqlite3
+    lab.spawn([sys.executable, '-c', f"""import sqlite3, time
 db = sqlite3.connect('a/x.db', isolation_level=None, timeout={PATIENCE})
-while True: db.executescript('PRAGMA synchronous=OFF;' + 'INSERT INTO t {slow};' * 100)"""], 'writer.log',
+db.create_function('slow', 0, lambda: time.sleep(0.03) or -1)
+while True: db.executescript('PRAGMA synchronous=OFF;' + 'INSERT INTO t VALUES(slow());' * 1000)"""], 'writer.log',
               env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so'))
     for value in range(10):
         eventually(lambda: db.execute('SELECT v < 0 FROM t ORDER BY rowid DESC LIMIT 1').fetchall() == [(1,)]), insert(db, value)
