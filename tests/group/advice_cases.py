@@ -147,3 +147,18 @@ def a_resync_says_why_a_member_is_no_replica(lab):
     create('a/x.db'), lab.cluster('abw')
     said = [str(lab.tanist('resync', 'a', lab.endpoint(node))) for node in 'aw']
     assert 'is this primary' in said[0] and 'is a witness' in said[1], said
+
+
+def said(lab, *words):
+    done = subprocess.run([lab.build + '/tanist', *words], capture_output=True, text=True)
+    return done.stdout + done.stderr
+
+
+@case
+def the_doctors_remedy_for_a_database_without_its_header_loses_nothing(lab):
+    create('a/x.db', 1), lab.cluster()
+    with open('a/x.db', 'r+b') as file:
+        file.write(b'no header any more')
+    eventually(lambda: lab.problems('a'))
+    assert 'out of the patterns' not in (text := said(lab, 'doctor', 'a/x.db')) and 'tanist backup' in text, text
+    lab.tanist('backup', 'a', 'copy'), os.rename('copy/x.db', 'a/x.db'), insert(lab.connect('a/x.db'), 2), shows('b/x.db', 1, 2)

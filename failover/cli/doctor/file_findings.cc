@@ -1,4 +1,5 @@
 #include "failover/cli/doctor/findings.h"
+#include "replicator/group/pack/pack.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
@@ -36,6 +37,32 @@ void find_checksums(const Layout& layout, const std::vector<std::string>& names,
                    "if reads fail with SQLITE_IOERR_DATA, do not load cksumvfs");
 }
 
+// If the pack has such a file, its removal would be a deletion on every node.
+void report_foreign(const Layout& group, NameSet foreign, Findings& findings) {
+    NameSet damaged;
+    const auto pack = Pack::open_to_read(linked_sqlite(), group.db);
+    for (const std::string& name : pack ? foreign : NameSet()) {
+        if (const auto packed = (*pack)->find(name); !packed || *packed) damaged.insert(name);
+    }
+    for (const std::string& name : damaged) foreign.erase(name);
+    if (!damaged.empty()) {
+        findings.fails("group",
+                       "these files are no SQLite databases any more, and the pack has their "
+                       "last state: " +
+                           say_names(damaged),
+                       path_exists(group.follows())
+                           ? "let tanistd run, which writes them again"
+                           : "do not delete them, or the replicas do, too; run `tanist backup " +
+                                 group.argument() + " DIR`, and replace them by those copies");
+    }
+    if (foreign.empty()) return;
+    findings.warns(
+        "group",
+        "these files are encrypted or are no SQLite databases, and are not replicated: " +
+            say_names(foreign),
+        "move them out of the patterns");
+}
+
 // For a single database, these stop the set-up. In a group, the other databases go on.
 void find_unusable(const Layout& group, const std::string& only,
                    const std::vector<std::string>& names, Findings& findings) {
@@ -58,12 +85,7 @@ void find_unusable(const Layout& group, const std::string& only,
         std::erase_if(findings, [&](auto& one) { return one.sentence == why; });  // the daemon's
         findings.fails("file system", why, "move its databases to a local file system");
     }
-    if (foreign.empty()) return;
-    findings.warns(
-        "group",
-        "these files are encrypted or are no SQLite databases, and are not replicated: " +
-            say_names(foreign),
-        "move them out of the patterns");
+    if (!foreign.empty()) report_foreign(group, std::move(foreign), findings);
 }
 
 // A last close, or a commit with a rollback journal, has that lock only for a moment.
