@@ -161,8 +161,8 @@ void print_patterns(const Layout& layout) {
 
 Result<Json> verify_files(const Layout& layout, const Options& options) {
     // A large commit takes longer than the comparison waits. The comparison reports each failure.
-    if (engine_lives(layout.ship_lock()))
-        static_cast<void>(await_packer(linked_sqlite(), layout, options.only));
+    const bool has_engine = engine_lives(layout.ship_lock());
+    if (has_engine) static_cast<void>(await_packer(linked_sqlite(), layout, options.only));
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
     if (const Status told = tell_daemon(layout, files); !told)
         note(NoteLevel::warning, "the status may not show this result: " + told.error().message);
@@ -184,6 +184,10 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     for (const auto& [name, sentence] : read_group_problems(layout)) {
         if (files.differing.contains(name) && follows_pack(layout, name))
             files.differing[name] += "; its update waits: " + sentence;
+    }
+    if (!has_engine && !path_exists(layout.follows())) {
+        for (auto& [name, why] : files.differing)
+            why += "; it may only have later commits, so start tanistd, and repeat this";
     }
     const Json json{{"compared", files.names.size() - locked.size()},
                     {"differing", files.differing},

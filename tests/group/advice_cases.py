@@ -162,3 +162,9 @@ def the_doctors_remedy_for_a_database_without_its_header_loses_nothing(lab):
     eventually(lambda: lab.problems('a'))
     assert 'out of the patterns' not in (text := said(lab, 'doctor', 'a/x.db')) and 'tanist backup' in text, text
     lab.tanist('backup', 'a', 'copy'), os.rename('copy/x.db', 'a/x.db'), insert(lab.connect('a/x.db'), 2), shows('b/x.db', 1, 2)
+
+
+@case
+def verify_without_a_daemon_says_that_a_difference_may_be_a_later_commit(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(2)')
+    assert 'may only have later commits' in said(lab, 'verify', 'a/x.db')
