@@ -119,6 +119,8 @@ Result<Json> verified_json(const Layout& layout, const Control* control) {
     json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;
     json.erase("unix_ns");
     TANIST_TRY(follow_addresses(layout, json["replicas"]));
+    json["uncompared"] = std::ranges::count_if(
+        json["replicas"], [](const Json& replica) { return !flag(replica, "compared"); });
     return json;
 }
 

@@ -168,3 +168,12 @@ def the_doctors_remedy_for_a_database_without_its_header_loses_nothing(lab):
 def verify_without_a_daemon_says_that_a_difference_may_be_a_later_commit(lab):
     create('a/x.db', 1), lab.cluster(), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(2)')
     assert 'may only have later commits' in said(lab, 'verify', 'a/x.db')
+
+
+@case
+def a_stopped_primary_still_knows_that_no_replica_was_compared(lab):
+    create('a/x.db', 1), lab.cluster('ab'), lab.stop('a'), lab.kill('b'), lab.start('a')
+    lab.tanist('verify', 'a')
+    assert 'replicas not compared: 1' in said(lab, 'status', 'a')
+    lab.stop('a')
+    assert 'replicas not compared: 1' in (text := said(lab, 'status', 'a')), text
