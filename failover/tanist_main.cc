@@ -184,6 +184,7 @@ void define_copies(Definition& app, Options& o) {
         .option("--database", o.only, "restore only this database of a group")
         .flag("--list", o.list, "show what can be restored")
         .not_both("--list", "out")
+        .not_both("--list", "--database")
         .flag("--check", o.check, "run integrity_check on the result")
         .flag("--dry-run", o.dry_run, "show the plan and do nothing")
         .not_both("--check", "--dry-run")

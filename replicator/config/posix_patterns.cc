@@ -564,9 +564,10 @@ Result<std::optional<Patterns>> take_group(const std::string& path, std::vector<
                            "there instead, or name the real one");
         }
         if (root.directory.empty() || !source.directory.starts_with(root.directory)) {
-            return invalid(path +
-                           ": the databases of a group lie in one directory or below it; give each "
-                           "table a path, and name that directory as `path` in [group]");
+            return invalid(
+                path + ": the databases of a group lie in one directory or below it" +
+                (source.directory.empty() ? "" : ", unlike " + source.directory) +
+                "; give each table a path, and name that directory as `path` in [group]");
         }
         all.push_back(source.directory.substr(root.directory.size()) + source.pattern);
     }

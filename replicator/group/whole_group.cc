@@ -138,8 +138,13 @@ bool has_writable_header(const std::string& path) {
 
 Status extract_named(Pack& pack, const std::string& name, const Extraction& how) {
     const auto packed = TANIST_TRY(pack.find(name));
-    if (!packed) return invalid("the group has no database " + name + " at that position");
-    return extract(pack, *packed, how);
+    if (packed) return extract(pack, *packed, how);
+    const std::string absent = "the group has no database " + name + " at that position; ";
+    const std::vector<std::string> names = TANIST_TRY(pack.names());
+    for (const std::string& other : names) {
+        if (base_name(other) == base_name(name)) return invalid(absent + "it has " + other);
+    }
+    return invalid(absent + "if it was deleted or renamed, choose an earlier one");
 }
 
 Status extract_missing(const SqliteApi& api, const std::string& pack, const Layout& layout) {

@@ -177,3 +177,18 @@ def a_stopped_primary_still_knows_that_no_replica_was_compared(lab):
     assert 'replicas not compared: 1' in said(lab, 'status', 'a')
     lab.stop('a')
     assert 'replicas not compared: 1' in (text := said(lab, 'status', 'a')), text
+
+
+@case
+def restore_promises_no_database_that_the_archive_never_had(lab):
+    os.mkdir('a/t'), create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db')
+    lab.start('a', '--archive', lab.folder + '/archive'), lab.wait_archived('a')
+    listed = said(lab, 'restore', '--list', 'archive', '--database', 'typo.db')
+    refusal = said(lab, 'restore', 'archive', 'out.db', '--database', 'x.db')
+    assert 'restores' not in listed and 't/x.db' in refusal, listed + refusal
+
+
+@case
+def the_doctor_of_a_subdirectory_names_its_group(lab):
+    os.mkdir('a/t'), create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db')
+    assert "name that group's directory" in (text := said(lab, 'doctor', 'a/t')), text

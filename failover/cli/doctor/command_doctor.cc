@@ -66,6 +66,7 @@ Exit run_doctor(const Options& options) {
     const bool awaits_data = node && node->role == Role::replica && !path_exists(layout.db);
     const bool has_data = !node || (node->role != Role::witness && !awaits_data);
     if (has_data && !path_exists(layout.db)) {
+        if (!node && layout.is_group()) TANIST_TRY(refuse_part_of_group(layout));
         if (!node && path_exists(layout.named())) TANIST_TRY(read_set_up_node(layout));
         return Error{Errc::not_found, (node ? layout.db : layout.named()) + " does not exist"};
     }
