@@ -72,6 +72,17 @@ Status follow_addresses(const Layout& layout, Json& replicas) {
     return ok_status();
 }
 
+// A control block knows no replica until an engine has shipped.
+Json replicas_in(const Json& status) {
+    if (!at(status, "replicas").empty()) return at(status, "replicas");
+    Json replicas = Json::array();
+    for (const Json& member : at(status, "members")) {
+        if (text(member, "state") != "primary" && !flag(member, "witness"))
+            replicas.push_back(member);
+    }
+    return replicas;
+}
+
 }  // namespace
 
 // A pass that is not known begins anew.
@@ -119,8 +130,6 @@ Result<Json> verified_json(const Layout& layout, const Control* control) {
     json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;
     json.erase("unix_ns");
     TANIST_TRY(follow_addresses(layout, json["replicas"]));
-    json["uncompared"] = std::ranges::count_if(
-        json["replicas"], [](const Json& replica) { return !flag(replica, "compared"); });
     return json;
 }
 
@@ -155,8 +164,7 @@ bool may_be_damaged_side(const Layout& layout, const Control& control) {
 }
 
 std::string why_unequal(const Json& status) {
-    for (const Json& replica :
-         at(status, at(status, "replicas").empty() ? "members" : "replicas")) {
+    for (const Json& replica : replicas_in(status)) {
         const std::string endpoint = text(replica, "endpoint");
         const uint64_t pages = differing_pages_of(at(status, "verified"), endpoint);
         if (pages == 0) continue;
@@ -172,7 +180,7 @@ void count_verified(Json& status) {
     if (!at(status, "verified").is_object()) return;
     Json& verified = status["verified"];
     uint64_t pages = 0, uncompared = 0;
-    for (const Json& replica : at(status, "replicas")) {
+    for (const Json& replica : replicas_in(status)) {
         const std::string endpoint = text(replica, "endpoint");
         pages += differing_pages_of(verified, endpoint);
         bool was_compared = false;

@@ -24,6 +24,7 @@
 #include "replicator/status/differences.h"
 #include "replicator/status/settings_in_force.h"
 #include "replicator/status/silence.h"
+#include "replicator/status/without_daemon.h"
 
 namespace tanist {
 namespace {
@@ -141,14 +142,6 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
     const std::string old = why_archive_rule_is_old(control, layout, role);
     if (failing.empty()) return old;
     return "archiving fails: " + failing + (old.empty() ? "" : "; also, " + old);
-}
-
-// A store may be slower than each of the short programs that host an engine, or may have failed.
-std::string describe_unarchived(const Control& control) {
-    const std::optional<ArchiveReport> store = control.archive(ArchiveKind::store);
-    if (!store || store->through.value >= control->committed_lsn.load()) return "";
-    return "the last engine has ended, and the archive may lack commits; `tanist doctor` checks "
-           "that";
 }
 
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
@@ -482,7 +475,6 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     }
     add_differences(json, &control, layout, role, live);
     json["notice"] = live ? control.notice() : control.notice(Topic::loss);
-    if (!live && role == Role::primary) add_notice(json, describe_unarchived(control));
     if (live && !control.notice(Topic::hook).empty()) json["hook_failed"] = true;
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live && control->notice_topic != Topic::restore)
@@ -501,6 +493,13 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     }
     json["application"] = said_by_application(layout);
     if (live) add_running(json, control, layout, role, now);
+}
+
+// Requires: add_members().
+void add_last_daemon(Json& json, const Layout& layout, Role role, const Control* control) {
+    for (const std::string& sentence : notices_of_last_daemon(layout, role, control))
+        add_notice(json, sentence);
+    count_verified(json);
 }
 
 }  // namespace
@@ -573,6 +572,9 @@ Json status_document(const Layout& layout) {
     if (!control) add_differences(json, nullptr, layout, node->role, false);
     // A control block knows no replica until an engine has shipped.
     if (leads && !json.contains("superseded_by")) add_problem(json, "differs", why_unequal(json));
+    if (!flag(at(json, "engine"), "alive"))
+        add_last_daemon(json, layout, node->role, control ? &*control : nullptr);
+    add_unknown_position(json, layout, node->role);
     add_diverged(json, layout, node->role);
     if (node->role == Role::replica && json.contains("log_lost"))
         add_notice(json, lost_log_advice(layout, json.contains("set_back_in")));

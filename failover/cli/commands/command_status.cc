@@ -56,7 +56,10 @@ std::string say_engine(const Json& status) {
 
 std::string render_replicas(const Json& status) {
     const Json& replicas = at(status, "replicas");
-    if (!replicas.is_array() || replicas.empty()) return "  replicas   none";
+    if (!replicas.is_array() || replicas.empty())
+        return at(status, "members").size() > 1 && flag(status, "position_unknown")
+                   ? "  replicas   unknown"
+                   : "  replicas   none";
     std::vector<std::vector<std::string>> rows = {
         {"  REPLICA", "STATE", "DURABLE", "APPLIED", "BEHIND", "HEARD", ""}};
     for (const Json& replica : replicas) {
@@ -217,7 +220,9 @@ std::string render_late(const Json& status) {
     return "  late       " +
            (flag(late, "held") ? std::string("held by an operator")
                                : say_time(late, "delay_seconds") + " on purpose") +
-           ", commits that wait: " + std::to_string(number(late, "waiting")) + "\n";
+           ", commits that wait: " +
+           (at(late, "waiting").is_null() ? "unknown" : std::to_string(number(late, "waiting"))) +
+           "\n";
 }
 
 // "" unless the node is a group.
@@ -256,12 +261,13 @@ std::string render_question(const Json& status) {
 std::string render(const Json& status) {
     const std::string role = text(status, "role");
     const Json& log = at(status, "log");
+    const bool is_unknown = flag(status, "position_unknown");
     std::string out = text(status, "database") + "\n  " + role + ", epoch " +
                       std::to_string(number(status, "epoch")) + ", position " +
-                      text(status, "position") + "\n";
+                      (is_unknown ? "unknown until tanistd runs" : text(status, "position")) + "\n";
     out += std::string(role == "replica" || role == "witness" ? "  daemon     " : "  engine     ") +
            say_engine(status) + "\n";
-    if (!log.is_null()) {
+    if (!log.is_null() && !is_unknown) {
         out += "  log        records " + std::to_string(number(log, "first")) + " to " +
                std::to_string(number(log, "end")) + ", durable to " +
                std::to_string(number(log, "durable")) + ", " + say_bytes(number(log, "bytes")) +
@@ -285,6 +291,7 @@ std::string render(const Json& status) {
                           : "  state      no vote: a witness votes only while it runs in a group "
                             "with automatic failover");
     }
+    if (role == "replica" && is_unknown) return out + render_late(status) + "  behind     unknown";
     if (role == "replica") {
         std::string state = text(status, "state");
         if (std::string sync = say_sync(status); !sync.empty()) state += ", " + sync;
@@ -308,7 +315,9 @@ std::string render(const Json& status) {
 // One line, for --watch without a terminal.
 std::string render_line(const Json& status) {
     const Json& engine = at(status, "engine");
-    std::string line = text(status, "role") + " " + text(status, "position") + " engine ";
+    std::string line = text(status, "role") + " " +
+                       (flag(status, "position_unknown") ? "unknown" : text(status, "position")) +
+                       " engine ";
     line += !flag(engine, "alive") ? "stopped" : flag(engine, "answers") ? "running" : "silent";
     line += text(status, "role") == "replica" ? " behind " + say_lag(at(status, "lag"))
                                               : " at risk " + say_lag(at(status, "data_at_risk"));
