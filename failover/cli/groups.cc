@@ -225,6 +225,10 @@ Result<std::string> why_list_may_grow(const Options& options) {
     const Layout layout(options.target);
     const Json status = status_document(layout);
     const std::string see = "; see: tanist status " + layout.argument();
+    const bool is_replica = text(status, "role") == "replica";
+    const bool may_be_former = !is_replica && text(status, "role") != "witness" &&
+                               !flag(at(status, "engine"), "alive") &&
+                               at(status, "members").size() > 1;
     if (!is_list_complete(layout, status)) {
         if (const Result<Epoch> led = read_led(layout); !led)
             return "Not known: " + led.error().message;
@@ -233,7 +237,10 @@ Result<std::string> why_list_may_grow(const Options& options) {
     }
     const Epoch last = parse_position(text(status, "position")).value_or(Position()).epoch;
     const bool follows = !at(status, "lag").is_null() && last.value >= number(status, "epoch");
-    if (text(status, "role") == "replica" && last != Epoch(0) && !follows)
+    if (may_be_former || (is_replica && flag(status, "position_unknown")))
+        return "Not known yet: no daemon runs, so this node would not know of a later primary" +
+               see;
+    if (is_replica && last != Epoch(0) && !follows)
         return "Not known yet: this replica does not follow, so its primary may lack commits" + see;
     const NameSet doubted = TANIST_TRY(read_names(layout.doubted()));
     for (const std::string& name : doubted) {

@@ -51,3 +51,38 @@ def a_stopped_primary_still_says_that_its_archive_command_failed(lab):
     lab.program(A, 'INSERT INTO ballast VALUES(randomblob(600000));' * 5)
     eventually(lambda: 'archiving fails' in lab.problems(A)), lab.kill('a')
     assert 'archiv' in lab.must('status', A)['notice'], status_text(lab, A)
+
+
+def c_confirms_and_b_takes_over(lab):
+    """Of the replicas, only c has the confirmed commit 2. It has not met the new primary."""
+    lab.own_machine('c'), create(A, 1), lab.cluster('abc'), lab.kill('b'), insert(lab.waiting(A), 2)
+    lab.kill('a', 'c'), lab.start('b'), lab.fail_over()
+
+
+@case
+def a_boot_gives_a_replica_with_discarded_commits_no_all_clear(lab):
+    c_confirms_and_b_takes_over(lab)
+    assert not lab.must('diverged', 'list', 'c')['complete']
+    boot(lab, 'c'), (after_boot := lab.must('diverged', 'list', 'c')), lab.start('c')
+    eventually(lambda: lab.saved('c') == [[1, 2]])
+    assert not after_boot['complete'], after_boot
+
+
+@case
+def an_export_still_waits_for_the_sync_after_a_boot(lab):
+    lab.own_machine('a'), create(A, 1), lab.cluster(), lab.kill('b'), run(A, "INSERT INTO t VALUES('lost')"), lab.must('backup', 'a', 'packed')
+    lab.kill('a'), lab.start('b'), lab.fail_over(), os.symlink('pages', 'stop')
+    with lab.failing_disk(SYNCS_STOP='stop'):
+        lab.start('a')
+    eventually(lambda: os.path.exists('stop.seen')), lab.kill('a')
+    assert 'would miss rows' in str(lab.tanist('diverged', 'export', 'a', 'x.db', 'out.db'))
+    boot(lab, 'a')
+    assert 'would miss rows' in str(answer := lab.tanist('diverged', 'export', 'a', 'x.db', 'out.db')), answer
+
+
+@case
+def a_stopped_former_primary_gives_no_all_clear(lab):
+    create(A, 1), lab.cluster(), lab.kill('b'), insert(lab.connect(A), 2), lab.must('backup', 'a', 'packed')
+    lab.kill('a'), lab.start('b'), lab.fail_over(), (stopped := lab.must('diverged', 'list', 'a')), lab.start('a')
+    eventually(lambda: lab.saved('a') == [[1, 2]])
+    assert not stopped['complete'], stopped

@@ -122,6 +122,11 @@ Result<Json> find_saved_database(const Options& options) {
 // Until the unpacker has replaced a file, that file has the commits itself.
 Status refuse_unreplaced_file(const Layout& layout, const std::string& name) {
     const Json status = status_document(layout);
+    if (text(status, "role") == "replica" && flag(status, "position_unknown")) {
+        return refused(
+            "the export would miss rows if the sync has not ended; start tanistd, "
+            "repeat this, and drop nothing before");
+    }
     if (is_list_complete(layout, status) && status.value("data", "whole") == "whole" &&
         TANIST_TRY(compare_files(linked_sqlite(), layout, name)).differing.empty())
         return ok_status();
