@@ -192,3 +192,20 @@ def restore_promises_no_database_that_the_archive_never_had(lab):
 def the_doctor_of_a_subdirectory_names_its_group(lab):
     os.mkdir('a/t'), create('a/t/x.db', 1), lab.must('init', 'a', '--pattern', 't/*.db')
     assert "name that group's directory" in (text := said(lab, 'doctor', 'a/t')), text
+
+
+def reuse_moved_name(lab):
+    create('a/x.db', 1), lab.cluster('ab'), lab.cluster('cd'), lab.must('move', 'a/x.db', '--to', 'c'), lab.streams('a')
+    lab.must('hold', 'b'), lab.stop('a'), [os.remove(path) for path in glob.glob('a/x.db*')], create('a/x.db', 7)
+
+
+@case
+def a_stopped_primary_calls_no_new_database_an_empty_file(lab):
+    reuse_moved_name(lab)
+    assert 'remove this empty file' not in (text := said(lab, 'doctor', 'a/x.db')), text
+
+
+@case
+def a_held_replica_advises_no_removal_on_its_primary(lab):
+    reuse_moved_name(lab), lab.start('a')
+    assert 'remove this empty file' not in (text := said(lab, 'status', 'b/x.db')), text
