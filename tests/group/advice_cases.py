@@ -209,3 +209,19 @@ def a_stopped_primary_calls_no_new_database_an_empty_file(lab):
 def a_held_replica_advises_no_removal_on_its_primary(lab):
     reuse_moved_name(lab), lab.start('a')
     assert 'remove this empty file' not in (text := said(lab, 'status', 'b/x.db')), text
+
+
+def advice_after(lab, damage):
+    create('a/x.db', 1), lab.cluster('ab'), damage()
+    text = eventually(lambda: 'x.db is ' in (text := said(lab, 'doctor', 'a')) and text)
+    assert 'a removal deletes it on every node' in text, text
+
+
+@case
+def the_advice_for_an_emptied_database_says_what_a_removal_deletes(lab):
+    advice_after(lab, lambda: os.truncate('a/x.db', 0))
+
+
+@case
+def the_advice_for_a_cut_database_says_what_a_removal_deletes(lab):
+    advice_after(lab, lambda: os.truncate('a/x.db', 8192))

@@ -28,6 +28,8 @@ constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr uint64_t kGivingWayBytesMax = 64u << 20;
 constexpr int kBrokenReadsMax = 3;
 constexpr size_t kLongJobsMax = 32, kLongJobsForCommits = 48, kLongJobsForAwaited = 64;
+constexpr const char* kOnlyPackHasIt =
+    "; `tanist backup` of the group gives its last state, and a removal deletes it on every node";
 
 // Runs beside the rounds, so it sees only their commits. Returns the tag of the saved state; 0:
 // the pack's commits lack the state `tag` under this name.
@@ -580,12 +582,14 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     work.changed = true;
     work.due = next_poll(work.failing_since);
     if (boot_now() - work.failing_since < kReportAfter) return;
-    ledger_.set_problem(name, error);
+    const bool is_unusable = error.code == Errc::invalid || error.code == Errc::corrupt;
+    const bool is_packed = known != ledger_.files().end() && !behind_.contains(name);
+    const char* warning = is_unusable && is_packed && !work.has_former_wal ? kOnlyPackHasIt : "";
+    ledger_.set_problem(name, Error{error.code, error.message + warning});
     work.asked.clear();
     work.covered.clear();
     // No event tells of a lock that ends, or of free room.
-    const bool lasts =
-        error.code == Errc::invalid || error.code == Errc::corrupt || error.code == Errc::io;
+    const bool lasts = is_unusable || error.code == Errc::io;
     if (lasts && !work.is_second_name && !work.view.is_kept() && !is_running(work.saving))
         rest(name);
 }
