@@ -13,6 +13,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/control_block.h"
 #include "replicator/sqlite/database_header.h"
 
 namespace tanist {
@@ -92,9 +93,9 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
     }
     if (!missing.empty()) {
         return refused(
-            layout.path_of(*missing.begin()) +
-            " is missing or cannot be read, so the replicas would "
-            "delete it; promote a replica, fetch the file with `tanist backup`, or remove " +
+            "the replicas would delete each database that is missing or cannot be read: " +
+            say_names(missing) +
+            "; promote a replica, fetch those with `tanist backup`, or give all up by removing " +
             layout.ledger());
     }
     ledger.save();
@@ -193,8 +194,15 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
                        "restore_if_missing, or remove " +
                        layout.directory);
     }
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (node && node->role != Role::replica && TANIST_TRY(is_there(layout.follows()))) {
+        return refused(
+            "a promotion has not ended, so each database may lack commits that only the pack had; "
+            "put the pack back, promote another node, or give those commits up by removing " +
+            layout.follows());
+    }
     if (const NameSet behind = TANIST_TRY(read_behind(layout)); !behind.empty()) {
-        return refused(layout.path_of(*behind.begin()) +
+        return refused(say_names(behind) +
                        " may lack commits that only the pack had; put the pack back, promote "
                        "another node, or give those commits up by removing " +
                        layout.behind());

@@ -225,3 +225,22 @@ def the_advice_for_an_emptied_database_says_what_a_removal_deletes(lab):
 @case
 def the_advice_for_a_cut_database_says_what_a_removal_deletes(lab):
     advice_after(lab, lambda: os.truncate('a/x.db', 8192))
+
+
+@case
+def init_names_every_database_that_a_removed_ledger_gives_up(lab):
+    create('a/old.db', 1), create('a/x.db', 2), lab.cluster('ab'), lab.stop('a')
+    os.remove('a/old.db'), os.truncate('a/x.db', 8192), os.rename('a/.group', 'pack')
+    assert 'x.db' in (text := said(lab, 'init', 'a')), text
+
+
+@case
+def init_makes_no_pack_from_the_files_of_an_unfinished_promotion(lab):
+    create('a/x.db', 1), lab.own_machine('b'), lab.cluster('abc'), lab.stop('b')
+    with lab.failing_disk(SYNCS_STOP='stop'):
+        lab.start('b')
+    lab.streams('a', 2), subprocess.run(['sync', '-f', 'b']), insert(lab.waiting('a/x.db', 'applied:2'), 2), lab.kill('a')
+    os.symlink('/b/x.db*', 'stop'), beside(lab.fail_over), eventually(lambda: os.path.exists('stop.seen')), lab.cut_power('b')
+    assert os.path.exists('b/.group-tanist/follows') and lab.must('status', 'b')['role'] == 'primary'
+    os.truncate('b/.group', 0), os.rename('b/.group', 'b/damaged')  # as the refusal of a start says
+    assert 'a promotion has not ended' in str(lab.tanist('init', 'b'))

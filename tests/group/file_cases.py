@@ -489,7 +489,7 @@ def a_new_pack_leaves_out_no_database(lab):
     lab.must('init', 'a')
     os.truncate('a/x.db', 0)
     os.remove('a/.group')
-    assert 'would delete it' in str(lab.tanist('init', 'a'))
+    assert 'would delete each database' in str(lab.tanist('init', 'a'))
 
 
 @case

@@ -504,9 +504,10 @@ void find_log(const Layout& layout, const Json& status, LastChange& last, Findin
                                   layout.log() + " away");
     }
     if (!walk) {
-        return findings.fails("log", walk.error().message,
-                              "stop the engine, move " + layout.log() +
-                                  " away; replicas are brought up to date by a delta sync");
+        return findings.fails(
+            "log", walk.error().message,
+            "promote a replica if you have one; otherwise stop the engine, and move " +
+                layout.log() + " away");
     }
     findings.passes("log", std::to_string(walk->records) + " records to " +
                                to_string(walk->end.position) + ", tail " + walk->tail);
