@@ -1,9 +1,21 @@
 #include "extension/connection_choices.h"
 
+#include <algorithm>
+
 #include "extension/database_file.h"
 #include "replicator/os/this_process/shared_by_key.h"
 
 namespace tanist {
+namespace {
+
+// Whatever meets the result meets both rules.
+AckRule covering(const AckRule& one, const AckRule& other, uint32_t replicas) {
+    AckRule rule = replicas_needed(other, replicas) > replicas_needed(one, replicas) ? other : one;
+    rule.level = std::max(one.level, other.level);
+    return rule;
+}
+
+}  // namespace
 
 void ConnectionChoices::record(std::string_view name) {
     if (name == "ack") choices_ |= kAck;
@@ -28,11 +40,9 @@ CommitPolicy ConnectionChoices::policy_of(const DatabaseFile& file) const {
     const int taken = of_main_ ? of_main_->choices & ~choices_ : 0;
     if (taken == 0) return policy;
     const CommitPolicy main = unpack_commit_policy(of_main_->policy);
-    const uint32_t replicas = file.control ? file.control->peers.load() : 0;
-    const bool is_weaker =
-        main.rule.level <= policy.rule.level &&
-        replicas_needed(main.rule, replicas) <= replicas_needed(policy.rule, replicas);
-    if ((taken & kAck) != 0 && !is_weaker) policy.rule = main.rule;
+    if ((taken & kAck) != 0)
+        policy.rule =
+            covering(policy.rule, main.rule, file.control ? file.control->peers.load() : 0);
     if ((taken & kAckTimeout) != 0) policy.timeout = main.timeout;
     if ((taken & kOnTimeout) != 0 && main.on_timeout != OnTimeout::degrade)
         policy.on_timeout = main.on_timeout;

@@ -129,3 +129,26 @@ def a_commit_to_several_databases_degrades_after_one_timeout(lab):
     attach_beside_dead_replica(lab, ack='durable:1', on_timeout='degrade').close()
     beside(lambda: lab.connect('a/x.db').executescript("""ATTACH 'a/y.db' AS y; PRAGMA y.tanist_ack_timeout='1h';
         BEGIN; INSERT INTO main.t VALUES(1); INSERT INTO y.t VALUES(1); COMMIT""").close()).result(PATIENCE)
+
+
+def ask(db, call):
+    return db.execute('SELECT tanist_' + call).fetchone()[0]
+
+
+def with_y(lab, node):
+    return lab.connect(node + '/x.db').executescript(f"ATTACH '{node}/y.db' AS y")
+
+
+@case
+def an_attached_database_gives_up_no_copy_for_a_higher_level(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:2', ack_timeout='1s'), lab.kill('c')
+    assert failure(db := with_y(lab, 'a'), 'INSERT INTO y.t VALUES(1)') == UNCONFIRMED
+    ask(db, "ack('applied:1')")
+    assert failure(db, 'INSERT INTO y.t VALUES(2)') == UNCONFIRMED
+
+
+@case
+def an_attached_database_gives_up_no_sync_for_more_receipts(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:1')
+    ask(db := with_y(lab, 'a'), "ack('received:2')"), db.execute('INSERT INTO y.t VALUES(1)')
+    assert db.execute('PRAGMA y.tanist_ack').fetchone()[0] == 'durable:2'
