@@ -78,6 +78,8 @@ void await_captured(const Control& control, uint32_t seen_tick, Nanos poll_every
                      [&](Nanos pause) { control.wait_captured(seen_tick, pause); });
 }
 
+Result<std::string> position_of_file(DatabaseFile& file);
+
 Result<std::string> captured_position(DatabaseFile& file) {
     const Instant asked = boot_now();
     for (Nanos pause = 100us;; pause = std::min<Nanos>(2 * pause, 50ms)) {
@@ -87,7 +89,7 @@ Result<std::string> captured_position(DatabaseFile& file) {
         const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
         const CapturedPoint point = file.control.captured();
         // The role is read last, because a replica's point may be ahead of its database.
-        if (file.role() == Role::replica) return position_text(file);
+        if (file.role() == Role::replica) return position_of_file(file);
         // A captured point that covers the header is valid even if the engine has died since.
         const auto header = file.gate.region() != nullptr
                                 ? read_wal_index_header(file.gate.region())
@@ -106,20 +108,7 @@ Result<std::string> captured_position(DatabaseFile& file) {
     }
 }
 
-}  // namespace
-
-std::string role_text(DatabaseFile& file) {
-    file.gate.follow_control_to_read(file);
-    const bool has_lost_lease = file.role() == Role::primary && file.lease() == LeaseGate::closed;
-    return to_string(has_lost_lease ? Role::fenced : file.role());
-}
-
-std::string primary_text(const DatabaseFile& file) {
-    const ActingAsOwner owner(file.layout.db);
-    return read_primary_endpoint(file.layout);
-}
-
-Result<std::string> position_text(DatabaseFile& file) {
+Result<std::string> position_of_file(DatabaseFile& file) {
     if (file.control) file.gate.follow_control_to_read(file);
     const ActingAsOwner owner(file.layout.db);
     if (!file.control) {
@@ -138,32 +127,39 @@ Result<std::string> position_text(DatabaseFile& file) {
     }
     if (!file.in_group()) return captured_position(file);
     file.ensure_engine();
+    // The packer answers for no empty file, and any position covers a file without commits.
+    const Position end = file.control.captured().position;
+    if (end.epoch.value != 0 && file.gate.region() == nullptr && !file.has_lost_name() &&
+        !file.follows_pack() && is_missing_or_empty(file.opened_as))
+        return to_string(end);
     const Epoch epoch{file.control->epoch.load()};
     PackQuestion question(
         file.layout, file.control, file.wake_pipe,
         {.name = file.name_in_group, .inode = file.id.inode, .is_for_position = true});
     const std::optional<Lsn> lsn = question.await(file.control, kPositionPatience);
-    if (!lsn && file.role() == Role::replica) return position_text(file);
+    if (!lsn && file.role() == Role::replica) return position_of_file(file);
     if (!lsn && file.engine_answers() && engine_sign(*file.control) != EngineSign::gone)
         return Error{Errc::unreachable,
                      file.opened_as + " is not replicated now; see: tanist status"};
     if (!lsn) return not_reachable(file);
-    if (file.control->epoch.load() != epoch.value) return position_text(file);
+    if (file.control->epoch.load() != epoch.value) return position_of_file(file);
+    if (file.gate.has_lost_index(file)) return refused(file.last_error);
     return to_string(Position{epoch, *lsn});
 }
 
-Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {
+Result<std::string> wait_in_file(DatabaseFile& file, const std::string& wanted) {
     const auto position = parse_position(wanted);
     if (!position) {
         return invalid("\"" + wanted +
                        "\" is no position: write EPOCH:LSN, as "
                        "`tanist_position` says it on the primary");
     }
+    file.of_connection.share(file);
     const Instant deadline = boot_now() + file.policy().timeout;
     while (true) {
         const uint32_t tick =
             file.control ? file.control->captured_tick.load(std::memory_order_seq_cst) : 0;
-        auto reached = position_text(file);
+        auto reached = position_of_file(file);
         if (!reached.ok()) return reached;
         const auto here = parse_position(*reached);
         if (here && here->epoch >= position->epoch && here->lsn >= position->lsn) {
@@ -179,6 +175,42 @@ Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted)
         }
         await_captured(file.control, tick, 20ms, left);
     }
+}
+
+// A main database also answers for the attached ones of its group. A primary's answer covers the
+// commits to all of them, and a replica's answer is readable in all of them.
+Result<std::string> ask_each(DatabaseFile& file, const auto& question) {
+    Result<std::string> answer = question(file);
+    if (!file.is_main || !file.in_group() || file.connection == nullptr) return answer;
+    sqlite3* db = *file.connection;
+    const auto ask_attached = [&](DatabaseFile& attached) {
+        if (!answer || attached.layout.db != file.layout.db) return;
+        Result<std::string> next = question(attached);
+        const bool is_lower = next && parse_position(*next) < parse_position(*answer);
+        if (!next || is_lower == (attached.role() == Role::replica)) answer = std::move(next);
+    };
+    for (int index = 2; const char* schema = schema_name(db, index); ++index)
+        with_database(db, schema, ask_attached);
+    return answer;
+}
+
+}  // namespace
+
+std::string role_text(DatabaseFile& file) {
+    file.gate.follow_control_to_read(file);
+    const bool has_lost_lease = file.role() == Role::primary && file.lease() == LeaseGate::closed;
+    return to_string(has_lost_lease ? Role::fenced : file.role());
+}
+
+std::string primary_text(const DatabaseFile& file) {
+    const ActingAsOwner owner(file.layout.db);
+    return read_primary_endpoint(file.layout);
+}
+
+Result<std::string> position_text(DatabaseFile& file) { return ask_each(file, position_of_file); }
+
+Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {
+    return ask_each(file, [&](DatabaseFile& one) { return wait_in_file(one, wanted); });
 }
 
 Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,

@@ -1,6 +1,7 @@
 """Connections with attached databases."""
 from build_cases import streaming_pair
 from groups import *
+from move_cases import complaint
 
 
 def time_out_beside_select(lab, main, attached, waits, *written):
@@ -152,3 +153,33 @@ def an_attached_database_gives_up_no_sync_for_more_receipts(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:1')
     ask(db := with_y(lab, 'a'), "ack('received:2')"), db.execute('INSERT INTO y.t VALUES(1)')
     assert db.execute('PRAGMA y.tanist_ack').fetchone()[0] == 'durable:2'
+
+
+@case
+def a_wait_covers_the_attached_databases_of_its_group(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), ask(reader := with_y(lab, 'b'), "ack_timeout('1s')")
+    with lab.write_lock('b/y.db'):
+        (db := with_y(lab, 'a')).executescript("PRAGMA y.tanist_ack='durable:1'; INSERT INTO y.t VALUES(1)")
+        assert failure(reader, f"SELECT tanist_wait('{ask(db, 'position()')}')")
+
+
+@case
+def a_position_covers_the_attached_databases_of_its_group(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster()
+    (db := with_y(lab, 'a')).execute('INSERT INTO y.ballast VALUES(randomblob(20000000))')
+    lsn = lambda position: int(position.split(':')[1])
+    assert lsn(ask(db, 'position()')) >= lsn(db.execute('PRAGMA y.tanist_position').fetchone()[0])
+
+
+@case
+def a_wait_fails_beside_an_old_snapshot_of_an_attached_database(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster()
+    (reader := with_y(lab, 'b')).executescript('BEGIN; SELECT * FROM y.t')
+    insert(db := lab.waiting('a/y.db', 'applied:1'), 1)
+    assert failure(reader, f"SELECT tanist_wait('{ask(db, 'position()')}')")
+
+
+@case
+def a_wait_for_an_attached_database_takes_the_timeout_of_its_connection(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), ask(db := with_y(lab, 'b'), "ack_timeout('50ms')")
+    assert 'within 50ms' in complaint(db, "PRAGMA y.tanist_wait='1:999'")

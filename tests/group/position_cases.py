@@ -63,3 +63,16 @@ def a_position_of_a_former_primary_covers_its_last_commit_or_is_zero(lab):
         pass
     first = ask('position'); switchover.result()
     assert first.endswith(':0') or int(first.split(':')[1]) >= int(least.split(':')[1]), (least, first)
+
+
+@case
+def a_position_vouches_for_no_commit_in_a_removed_wal(lab):
+    create('a/x.db'), lab.cluster(), insert(db := lab.waiting('a/x.db', 'applied:1'), 1), db.execute('PRAGMA tanist_ack=async')
+    open('a/x.db').close(), open('a/x.db-shm').close()  # this process loses its locks
+    eventually(lambda: subprocess.check_output(['sqlite3', 'a/x.db', 'SELECT 1 FROM t']) and not os.path.exists('a/x.db-wal'))
+    assert failure(db, 'INSERT INTO t VALUES(2)') or failure(db, 'SELECT tanist_position()')
+
+
+@case
+def a_new_database_has_a_position(lab):
+    create('a/x.db'), lab.cluster(), lab.connect('a/new.db').execute('SELECT tanist_position()')
