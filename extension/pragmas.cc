@@ -198,8 +198,13 @@ Result<std::string> ask_each(DatabaseFile& file, const auto& question) {
 
 std::string role_text(DatabaseFile& file) {
     file.gate.follow_control_to_read(file);
-    const bool has_lost_lease = file.role() == Role::primary && file.lease() == LeaseGate::closed;
-    return to_string(has_lost_lease ? Role::fenced : file.role());
+    if (file.role() != Role::primary) return to_string(file.role());
+    // Only a connection that may write has looked for voters.
+    const ActingAsOwner owner(file.layout.db);
+    const bool has_had_lease = file.control && file.control->lease_deadline_ns != 0;
+    const bool awaits_lease = !file.active && !has_had_lease && has_voters(file.layout);
+    const bool leads = file.may_commit() && !awaits_lease && file.lease() != LeaseGate::closed;
+    return to_string(leads ? Role::primary : Role::fenced);
 }
 
 std::string primary_text(const DatabaseFile& file) {

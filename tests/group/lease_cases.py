@@ -27,3 +27,10 @@ def a_lease_on_a_replicas_file_is_no_difference(lab):
     holder = hold_leases(lab, ['b/x.db'])
     lab.must('verify', 'a'), holder.wait(), lab.must('switchover', 'a')
     assert 'differs from the pack' not in open('b.log').read()
+
+
+@case
+def a_former_primary_is_not_called_primary_without_a_lease_of_this_boot(lab):
+    create('a/x.db'), lab.cluster('abc', *AUTOMATIC), insert(db := lab.connect((old := lab.leader()) + '/x.db'), 1), db.close()
+    lab.kill(old), insert(lab.connect(lab.leader() + '/x.db'), 2), os.remove(old + '/.group-tanist/control')  # as after a boot
+    assert all(lab.connect(f'file:{old}/x.db?mode={mode}').execute('SELECT tanist_role()').fetchone() == ('fenced',) for mode in ('ro', 'rw'))
