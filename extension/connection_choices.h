@@ -22,9 +22,8 @@ class ConnectionChoices {
     void record(std::string_view name);
     // Call after record(), and before each write. Does nothing outside a group.
     void share(const DatabaseFile& file);
-    // Returns the file's policy, with the main database's choices where the file has made none. An
-    // attached database takes no weaker rule, and no `degrade`: the choice may be meant for the
-    // main database alone.
+    // Returns the file's policy, with the main database's choices where the file has made none.
+    // None of those weakens the file's rule, because it may be meant for the main database alone.
     CommitPolicy policy_of(const DatabaseFile& file) const;
 
   private:

@@ -43,9 +43,12 @@ CommitPolicy ConnectionChoices::policy_of(const DatabaseFile& file) const {
     if ((taken & kAck) != 0)
         policy.rule =
             covering(policy.rule, main.rule, file.control ? file.control->peers.load() : 0);
-    if ((taken & kAckTimeout) != 0) policy.timeout = main.timeout;
-    if ((taken & kOnTimeout) != 0 && main.on_timeout != OnTimeout::degrade)
-        policy.on_timeout = main.on_timeout;
+    // A degrade, or an earlier one, would weaken the file's own rule.
+    const auto weakens = [&](const CommitPolicy& one) {
+        return file.settings.commit.rule.waits() && one.on_timeout == OnTimeout::degrade;
+    };
+    if ((taken & kOnTimeout) != 0 && !weakens(main)) policy.on_timeout = main.on_timeout;
+    if ((taken & kAckTimeout) != 0 && !weakens(policy)) policy.timeout = main.timeout;
     return policy;
 }
 

@@ -183,3 +183,10 @@ def a_wait_fails_beside_an_old_snapshot_of_an_attached_database(lab):
 def a_wait_for_an_attached_database_takes_the_timeout_of_its_connection(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster(), ask(db := with_y(lab, 'b'), "ack_timeout('50ms')")
     assert 'within 50ms' in complaint(db, "PRAGMA y.tanist_wait='1:999'")
+
+
+@case
+def a_connection_that_degrades_goes_on_writing_an_attached_database_without_a_rule(lab):
+    db = attach_beside_dead_replica(lab, 'file:a/x.db?ack=durable:1&on_timeout=degrade')
+    db.execute('INSERT INTO main.t VALUES(1)')
+    assert (code := failure(db, 'INSERT INTO y.t VALUES(1)')) is None, code
