@@ -77,6 +77,9 @@ Status Replica::State::open(bool replace, bool keeps_role) {
     shared.control->epoch.store(shared.node.epoch.value);
     shared.control->role.store(static_cast<uint32_t>(Role::replica));
     shared.held = TANIST_TRY(is_held(shared.layout));
+    // This daemon's last replica may have been unable to store its hold.
+    if (keeps_role && shared.control->held != 0 && !shared.held)
+        static_cast<void>(shared.set_held(true));
     shared.control->held.store(shared.held.load() ? 1 : 0);
     shared.control->apply_delay_ns.store(
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));

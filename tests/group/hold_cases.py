@@ -160,3 +160,15 @@ def a_hold_warns_if_the_stop_could_not_sync_its_bound(lab):
         create('a/x.db', 1), lab.cluster(), eventually(lambda: os.path.getsize('b/.group-wal') == 0)
     os.symlink('b/.group-tanist/intent', 'fails'), lab.stop('b')
     assert 'warning' in lab.must('hold', 'b')
+
+
+@case
+def a_hold_that_is_not_stored_outlasts_a_failover(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create('a/x.db', 1), lab.cluster('abc')
+    os.symlink('0 open:*/c/.group-tanist/hold*', 'fails')
+    assert 'the replica is held' in str(lab.tanist('hold', 'c'))
+    (db := lab.waiting('a/x.db', 'durable:2')).execute('DELETE FROM t'), lab.kill('b')
+    db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 3), lab.kill('a'), lab.start('b'), lab.fail_over('a', 'b')
+    insert(lab.waiting('b/x.db'), 4)
+    assert lab.must('status', 'c')['late']['held'] and values('c/x.db') == [1]
