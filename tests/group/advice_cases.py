@@ -244,3 +244,12 @@ def init_makes_no_pack_from_the_files_of_an_unfinished_promotion(lab):
     assert os.path.exists('b/.group-tanist/follows') and lab.must('status', 'b')['role'] == 'primary'
     os.truncate('b/.group', 0), os.rename('b/.group', 'b/damaged')  # as the refusal of a start says
     assert 'a promotion has not ended' in str(lab.tanist('init', 'b'))
+
+
+@case
+def the_doctor_advises_no_removal_if_it_cannot_read_the_pack(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('a')
+    for path in 'a/x.db', 'a/.group':
+        with open(path, 'r+b') as file:
+            file.write(b'no header any more')
+    assert 'out of the patterns' not in (text := said(lab, 'doctor', 'a')), text

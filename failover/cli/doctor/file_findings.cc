@@ -41,6 +41,12 @@ void find_checksums(const Layout& layout, const std::vector<std::string>& names,
 void report_foreign(const Layout& group, NameSet foreign, Findings& findings) {
     NameSet damaged;
     const auto pack = Pack::open_to_read(linked_sqlite(), group.db);
+    if (!pack && path_exists(group.db)) {
+        return findings.fails("group",
+                              "the pack cannot be read, and these files are no SQLite databases: " +
+                                  say_names(foreign),
+                              "do not delete them; a replica may have their last state");
+    }
     for (const std::string& name : pack ? foreign : NameSet()) {
         if (const auto packed = (*pack)->find(name); !packed || *packed) damaged.insert(name);
     }
