@@ -9,7 +9,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
 constexpr Nanos kStopAwaitsBacklog = 5s;  // writers wait meanwhile
 constexpr Nanos kStopAwaitsLastCommit = 500ms;
@@ -198,36 +197,6 @@ bool Handover::is_being_elected_again() const {
 Status Handover::audit_begun(const PendingCommand& begun, const std::string& how) const {
     return audit(site_.layout,
                  {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun" + how});
-}
-
-// Only the leader changes the policy. A majority stores it.
-Status Handover::begin_pause(PendingCommand& begun) {
-    const bool pause = begun.asked.kind == Kind::pause;
-    const failover::NodeView view = elections_.host()->view();
-    if (view.leader != failover::LeaderPhase::open) {
-        if (view.token && view.token->leader() == elections_.host()->self()) {
-            return refused(site_.layout.db +
-                           " was not elected since it started; see: tanist status " +
-                           site_.layout.argument());
-        }
-        const Member* leader =
-            view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;
-        return refused(site_.layout.db + " is not the primary; run this on its machine" +
-                       (leader != nullptr ? ": " + leader->endpoint : ""));
-    }
-    // The opposite command may still be waiting for a majority.
-    if (view.policy.paused == pause && view.lease_until <= boot_now())
-        return refused("too few voters answer to confirm that; start them, and repeat this");
-    if (view.policy.paused == pause && view.changes_pause)
-        return refused("the opposite command still waits for the voters; repeat this later");
-    begun.result["paused"] = pause;
-    begun.result["already"] = view.policy.paused == pause;
-    if (view.policy.paused == pause) return ok_status();
-    audit_or_warn(site_.layout,
-                  {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun"});
-    begun.give_up = boot_now() + kPausePatience;
-    elections_.host()->post(failover::event::Pause{pause});
-    return ok_status();
 }
 
 void Handover::finish(const Status& outcome) {

@@ -330,13 +330,4 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     return ok_status();
 }
 
-// A leader that cannot store the new policy hands over before the voters confirm it. Its successor
-// takes the newest policy of its token, and sends that until each voter has it.
-void Handover::confirm_resume(const failover::Token& token) {
-    if (!pending_ || pending_->asked.kind != Kind::resume || token.epoch() <= pending_->before)
-        return;
-    if (!failover::newest_policy(token, elections_.host()->list().config).paused)
-        finish(ok_status());
-}
-
 }  // namespace tanist
