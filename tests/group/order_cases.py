@@ -86,3 +86,10 @@ def a_resume_on_a_full_disk_says_that_it_has_worked(lab):
     with full_disk('a'):
         lab.must('resume', 'a'), eventually(lambda: lab.leader() != 'a')
         assert not lab.must('status', lab.leader())['failover']['policy']['paused']
+
+
+@case
+def a_primary_with_a_full_disk_refuses_a_pause(lab):
+    lab.small_disk('a'), elect(lab, 'abc', 'durable:1')
+    with full_disk('a'):
+        assert 'make room' in str(lab.tanist('pause', 'a')) and lab.leader()
