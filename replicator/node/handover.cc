@@ -522,9 +522,8 @@ void Handover::on(failover::action::AppendBarrier&) {
 }
 
 void Handover::on(failover::action::Report& order) {
-    if (order.kind == failover::action::Report::refusal) {
-        return finish(refused(order.what));
-    }
+    if (order.kind == failover::action::Report::refusal)
+        return finish(refusal_of_leader(order.what));
     maintain();
 }
 

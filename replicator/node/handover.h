@@ -109,6 +109,7 @@ class Handover {
     void show_failed_change();
     void opened();
     void watch_lease();
+    Error refusal_of_leader(const std::string& why);
     void confirm_resume(const failover::Token& token);
     void elected(Epoch epoch, const NodeKey& leader);
     void finish(const Status& outcome);

@@ -43,6 +43,15 @@ Status Handover::begin_pause(PendingCommand& begun) {
     return ok_status();
 }
 
+// A new leader may still be storing its first policy.
+Error Handover::refusal_of_leader(const std::string& why) {
+    const failover::NodeView view = elections_.host()->view();
+    const bool is_pause =
+        pending_ && (pending_->asked.kind == Kind::pause || pending_->asked.kind == Kind::resume);
+    const bool passes = is_pause && !view.changes_pause && boot_now() < view.lease_until;
+    return passes ? pending_->not_yet(why) : refused(why);
+}
+
 // A leader that cannot store the new policy hands over before the voters confirm it. Its successor
 // takes the newest policy of its token, and sends that until each voter has it.
 void Handover::confirm_resume(const failover::Token& token) {

@@ -93,3 +93,11 @@ def a_primary_with_a_full_disk_refuses_a_pause(lab):
     lab.small_disk('a'), elect(lab, 'abc', 'durable:1')
     with full_disk('a'):
         assert 'make room' in str(lab.tanist('pause', 'a')) and lab.leader()
+
+
+@case
+def a_pause_waits_for_the_policy_that_a_new_leader_stores(lab):
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        a, b, c = elect(lab, 'abc', 'durable:1', on_timeout='degrade', ack_timeout='5s', failover_profile='wan')
+    lab.streams(a, 2), os.symlink('/ballot', 'slow')
+    lab.must('switchover', a, '--to', lab.endpoint(b)), lab.must('pause', b)
