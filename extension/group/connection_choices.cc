@@ -8,11 +8,10 @@
 namespace tanist {
 namespace {
 
-// Whatever meets the result meets both rules.
-AckRule covering(const AckRule& one, const AckRule& other, uint32_t replicas) {
-    AckRule rule = replicas_needed(other, replicas) > replicas_needed(one, replicas) ? other : one;
-    rule.level = std::max(one.level, other.level);
-    return rule;
+// True if whatever meets `rule` meets `other`, too.
+bool implies(const AckRule& rule, const AckRule& other, uint32_t replicas) {
+    return rule.level >= other.level &&
+           replicas_needed(rule, replicas) >= replicas_needed(other, replicas);
 }
 
 }  // namespace
@@ -40,15 +39,15 @@ CommitPolicy ConnectionChoices::policy_of(const DatabaseFile& file) const {
     const int taken = of_main_ ? of_main_->choices & ~choices_ : 0;
     if (taken == 0) return policy;
     const CommitPolicy main = unpack_commit_policy(of_main_->policy);
-    if ((taken & kAck) != 0)
-        policy.rule =
-            covering(policy.rule, main.rule, file.control ? file.control->peers.load() : 0);
+    const uint32_t replicas = file.control ? file.control->peers.load() : 0;
+    if ((taken & kAck) != 0 && implies(main.rule, policy.rule, replicas)) policy.rule = main.rule;
     // A degrade, or an earlier one, would weaken the file's own rule.
     const auto weakens = [&](const CommitPolicy& one) {
         return file.settings.commit.rule.waits() && one.on_timeout == OnTimeout::degrade;
     };
     if ((taken & kOnTimeout) != 0 && !weakens(main)) policy.on_timeout = main.on_timeout;
-    if ((taken & kAckTimeout) != 0 && !weakens(policy)) policy.timeout = main.timeout;
+    if ((taken & kAckTimeout) != 0)
+        policy.timeout = weakens(policy) ? std::max(policy.timeout, main.timeout) : main.timeout;
     return policy;
 }
 

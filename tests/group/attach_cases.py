@@ -152,7 +152,7 @@ def an_attached_database_gives_up_no_copy_for_a_higher_level(lab):
 def an_attached_database_gives_up_no_sync_for_more_receipts(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:1')
     ask(db := with_y(lab, 'a'), "ack('received:2')"), db.execute('INSERT INTO y.t VALUES(1)')
-    assert db.execute('PRAGMA y.tanist_ack').fetchone()[0] == 'durable:2'
+    assert db.execute('PRAGMA y.tanist_ack').fetchone()[0] == 'durable:1'
 
 
 @case
@@ -189,4 +189,18 @@ def a_wait_for_an_attached_database_takes_the_timeout_of_its_connection(lab):
 def a_connection_that_degrades_goes_on_writing_an_attached_database_without_a_rule(lab):
     db = attach_beside_dead_replica(lab, 'file:a/x.db?ack=durable:1&on_timeout=degrade')
     db.execute('INSERT INTO main.t VALUES(1)')
+    assert (code := failure(db, 'INSERT INTO y.t VALUES(1)')) is None, code
+
+
+@case
+def an_attached_database_takes_a_longer_timeout_before_it_degrades(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(ack='durable:1', on_timeout='degrade', ack_timeout='200ms')
+    ask(db := with_y(lab, 'a'), "ack_timeout('1h')")
+    assert db.execute('PRAGMA y.tanist_ack_timeout').fetchone()[0] == ask(db, 'ack_timeout()')
+
+
+@case
+def an_attached_database_commits_if_both_rules_are_met(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:2', ack_timeout='1s'), lab.must('hold', 'c')
+    ask(db := with_y(lab, 'a'), "ack('applied:1')"), db.execute('INSERT INTO main.t VALUES(1)')
     assert (code := failure(db, 'INSERT INTO y.t VALUES(1)')) is None, code
