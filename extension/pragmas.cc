@@ -147,15 +147,15 @@ Result<std::string> position_of_file(DatabaseFile& file) {
     return to_string(Position{epoch, *lsn});
 }
 
-Result<std::string> wait_in_file(DatabaseFile& file, const std::string& wanted) {
+Result<std::string> wait_in_file(DatabaseFile& file, const std::string& wanted, Instant began,
+                                 std::chrono::milliseconds timeout) {
     const auto position = parse_position(wanted);
     if (!position) {
         return invalid("\"" + wanted +
                        "\" is no position: write EPOCH:LSN, as "
                        "`tanist_position` says it on the primary");
     }
-    file.of_connection.share(file);
-    const Instant deadline = boot_now() + file.policy().timeout;
+    const Instant deadline = began + timeout;
     while (true) {
         const uint32_t tick =
             file.control ? file.control->captured_tick.load(std::memory_order_seq_cst) : 0;
@@ -170,21 +170,27 @@ Result<std::string> wait_in_file(DatabaseFile& file, const std::string& wanted) 
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) {
             return Error{Errc::unreachable, "position " + wanted + " was not reached within " +
-                                                duration_text(file.policy().timeout) +
-                                                "; this database is at " + *reached};
+                                                duration_text(timeout) + "; this database is at " +
+                                                *reached};
         }
         await_captured(file.control, tick, 20ms, left);
     }
 }
 
-// A main database also answers for the attached ones of its group. A primary's answer covers the
-// commits to all of them, and a replica's answer is readable in all of them.
-Result<std::string> ask_each(DatabaseFile& file, const auto& question) {
+// The connection can read no old data from a file that was deleted or replaced.
+bool is_readable(DatabaseFile& file) {
+    file.gate.follow_control_to_read(file);
+    return !file.has_lost_name();
+}
+
+// A main database also answers for the attached ones of its group, if they count. A primary's
+// answer covers the commits to all of them, and a replica's answer is readable in all of them.
+Result<std::string> ask_each(DatabaseFile& file, const auto& counts, const auto& question) {
     Result<std::string> answer = question(file);
     if (!file.is_main || !file.in_group() || file.connection == nullptr) return answer;
     sqlite3* db = *file.connection;
     const auto ask_attached = [&](DatabaseFile& attached) {
-        if (!answer || attached.layout.db != file.layout.db) return;
+        if (!answer || attached.layout.db != file.layout.db || !counts(attached)) return;
         Result<std::string> next = question(attached);
         const bool is_lower = next && parse_position(*next) < parse_position(*answer);
         if (!next || is_lower == (attached.role() == Role::replica)) answer = std::move(next);
@@ -212,10 +218,19 @@ std::string primary_text(const DatabaseFile& file) {
     return read_primary_endpoint(file.layout);
 }
 
-Result<std::string> position_text(DatabaseFile& file) { return ask_each(file, position_of_file); }
+Result<std::string> position_text(DatabaseFile& file) {
+    const auto counts = [&](DatabaseFile& attached) {
+        return file.role() == Role::replica ? is_readable(attached) : attached.active;
+    };
+    return ask_each(file, counts, position_of_file);
+}
 
 Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {
-    return ask_each(file, [&](DatabaseFile& one) { return wait_in_file(one, wanted); });
+    file.of_connection.share(file);
+    const Instant began = boot_now();
+    const std::chrono::milliseconds timeout = file.policy().timeout;
+    return ask_each(file, is_readable,
+                    [&](DatabaseFile& one) { return wait_in_file(one, wanted, began, timeout); });
 }
 
 Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,

@@ -204,3 +204,17 @@ def an_attached_database_commits_if_both_rules_are_met(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:2', ack_timeout='1s'), lab.must('hold', 'c')
     ask(db := with_y(lab, 'a'), "ack('applied:1')"), db.execute('INSERT INTO main.t VALUES(1)')
     assert (code := failure(db, 'INSERT INTO y.t VALUES(1)')) is None, code
+
+
+@case
+def a_deleted_attached_database_takes_no_position_from_the_main_one(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), (db := with_y(lab, 'a'))
+    [os.remove(path) for path in glob.glob('a/y.db*')], insert(db, 1), shows('b/x.db', 1)
+    ask(db, 'position()')
+
+
+@case
+def a_deleted_attached_database_ends_no_wait_on_a_replica(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), (reader := with_y(lab, 'b'))
+    os.remove('a/y.db'), eventually(lambda: not os.path.exists('b/y.db')), insert(db := lab.connect('a/x.db'), 1)
+    shows('b/x.db', 1), reader.execute('SELECT * FROM main.t').fetchall(), ask(reader, f"wait('{ask(db, 'position()')}')")
