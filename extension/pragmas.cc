@@ -209,7 +209,8 @@ std::string role_text(DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);
     const bool has_had_lease = file.control && file.control->lease_deadline_ns != 0;
     const bool awaits_lease = !file.active && !has_had_lease && has_voters(file.layout);
-    const bool leads = file.may_commit() && !awaits_lease && file.lease() != LeaseGate::closed;
+    const bool leads = file.may_commit() && !awaits_lease && file.lease() != LeaseGate::closed &&
+                       !file.follows_pack();
     return to_string(leads ? Role::primary : Role::fenced);
 }
 

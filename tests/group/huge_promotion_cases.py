@@ -121,3 +121,10 @@ def a_file_whose_checkpoint_lacks_room_catches_up_and_can_be_read(lab):
         lab.fail_over(), eventually(lambda: problem_of(lab, 't/x.db', 'b'))
     eventually(lambda: not any(os.path.exists('b/.group-tanist/' + name) for name in ('follows', 'behind')))
     assert lab.connect('b/t/x.db').execute('SELECT v FROM t').fetchall() == [(1,), (2,)]
+
+
+@case
+def a_file_that_is_behind_is_not_called_primary(lab):
+    set_up(lab), slow_down('b/y.db*', lambda: commit_hugely(lab)), (db := lab.connect('b/y.db')).execute('SELECT * FROM t').fetchall()
+    others_take_writes(lab)
+    assert db.execute('SELECT tanist_role()').fetchone() == ('fenced',)
