@@ -324,9 +324,11 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
             TANIST_TRY(refuse_open_move(layout, name));
             // Another database may have taken the name. A stat() keeps this process's locks.
             const Result<FileStamp> file = stamp_of(layout.path_of(name));
-            const bool is_that_file = file && file->identity() == packed->identity &&
-                                      !path_exists(layout.follows()) &&
-                                      engine_lives(layout.ship_lock());
+            const bool is_that_file =
+                file &&
+                (file->identity() == packed->identity ||
+                 file->identity() == Ledger(layout).get(name).place.stamp.identity()) &&
+                !path_exists(layout.follows()) && engine_lives(layout.ship_lock());
             return refused(is_that_file ? "it was moved to another group; remove this empty file"
                                         : "by this node's pack, it was moved to another group; see "
                                           "the status of the running primary");

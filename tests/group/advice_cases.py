@@ -253,3 +253,10 @@ def the_doctor_advises_no_removal_if_it_cannot_read_the_pack(lab):
         with open(path, 'r+b') as file:
             file.write(b'no header any more')
     assert 'out of the patterns' not in (text := said(lab, 'doctor', 'a')), text
+
+
+@case
+def a_new_primary_advises_to_remove_a_moved_file(lab):
+    create('a/x.db', 1), lab.cluster('ab'), lab.cluster('cd'), lab.must('move', 'a/x.db', '--to', 'c'), lab.streams('a')
+    lab.must('switchover', 'a'), lab.streams('b')
+    assert 'remove this empty file' in (text := said(lab, 'doctor', 'b/x.db')), text
