@@ -499,6 +499,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
 void add_last_daemon(Json& json, const Layout& layout, Role role, const Control* control) {
     for (const std::string& sentence : notices_of_last_daemon(layout, role, control))
         add_notice(json, sentence);
+    add_last_reported(json, layout);
     count_verified(json);
 }
 

@@ -18,20 +18,20 @@ std::string describe_unarchived(const Control& control) {
            "that";
 }
 
-std::string describe_group_problems(const Layout& layout) {
-    const std::vector<GroupProblem> problems = read_group_problems(layout);
-    if (problems.empty()) return "";
-    return "the last daemon has reported: " + problems.front().sentence +
-           (problems.size() > 1 ? "; `tanist doctor` lists more" : "");
-}
-
 }  // namespace
 
 std::vector<std::string> notices_of_last_daemon(const Layout& layout, Role role,
                                                 const Control* control) {
-    return {
-        control != nullptr && role == Role::primary ? describe_unarchived(*control) : "",
-        layout.is_group() ? describe_group_problems(layout) : describe_changed_file(layout, role)};
+    return {control != nullptr && role == Role::primary ? describe_unarchived(*control) : "",
+            describe_changed_file(layout, role)};
+}
+
+void add_last_reported(Json& status, const Layout& layout) {
+    if (!layout.is_group()) return;
+    const std::vector<GroupProblem> problems = read_group_problems(layout);
+    if (problems.empty()) return;
+    status["last_reported"] =
+        problems.front().sentence + (problems.size() > 1 ? "; `tanist doctor` lists more" : "");
 }
 
 void add_unknown_position(Json& status, const Layout& layout, Role role) {

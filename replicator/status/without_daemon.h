@@ -14,6 +14,8 @@ namespace tanist {
 // What the last daemon has left unsettled. `control` is null after a boot. A sentence may be "".
 std::vector<std::string> notices_of_last_daemon(const Layout& layout, Role role,
                                                 const Control* control);
+// Sets `last_reported` to the first problem that the last daemon of a group has reported, if any.
+void add_last_reported(Json& status, const Layout& layout);
 // Sets `position_unknown` if no daemon has published a position in this boot. Such a replica's
 // `late` then has only its hold.
 void add_unknown_position(Json& status, const Layout& layout, Role role);

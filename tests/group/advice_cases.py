@@ -260,3 +260,11 @@ def a_new_primary_advises_to_remove_a_moved_file(lab):
     create('a/x.db', 1), lab.cluster('ab'), lab.cluster('cd'), lab.must('move', 'a/x.db', '--to', 'c'), lab.streams('a')
     lab.must('switchover', 'a'), lab.streams('b')
     assert 'remove this empty file' in (text := said(lab, 'doctor', 'b/x.db')), text
+
+
+@case
+def the_doctor_of_one_database_leaves_out_the_others_without_a_daemon(lab):
+    create('a/x.db', 1), lab.cluster(), create('elsewhere.db', 1), os.symlink('../elsewhere.db', 'a/y.db')
+    eventually(lambda: 'y.db' in said(lab, 'status', 'a')), lab.kill('a')
+    text = said(lab, 'doctor', 'a/x.db')
+    assert 'y.db' not in text, text

@@ -284,6 +284,7 @@ std::string render(const Json& status) {
     if (const Json& said = at(status, "application"); said.is_object()) {
         out += "  said       " + text(said, "said") + " (" + text(said, "time") + ")\n";
     }
+    out += row("  earlier    ", text(status, "last_reported"));
     out += render_databases(at(status, "databases")) + render_failover(status);
     if (role == "witness") {
         return out + (at(status, "failover").is_object()
