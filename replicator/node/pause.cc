@@ -1,13 +1,11 @@
 // `tanist pause` and `tanist resume` with automatic failover. The voters store either as a policy:
 // see failover/core/leader_policy.cc.
 #include "replicator/node/handover.h"
-#include "replicator/os/disk.h"
 
 namespace tanist {
 namespace {
 
 constexpr Nanos kPausePatience = 5s;
-constexpr uint64_t kRoomForPause = 100'000;
 
 }  // namespace
 
@@ -35,7 +33,7 @@ Status Handover::begin_pause(PendingCommand& begun) {
     begun.result["already"] = view.policy.paused == pause;
     if (view.policy.paused == pause) return ok_status();
     // A leader that cannot store the policy gives way, and the paused voters would elect nobody.
-    if (pause) TANIST_TRY(check_room("a pause", kRoomForPause, site_.layout.directory));
+    if (pause) TANIST_TRY(check_room_for_role(site_.layout));
     audit_or_warn(site_.layout,
                   {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun"});
     begun.give_up = boot_now() + kPausePatience;
