@@ -32,6 +32,7 @@ bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
 const Asked* best_of(const std::vector<Asked>& answering) {
     const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
+                          node.said.role != "replica" || node.said.differs.empty(),
                           knows_members(node, answering), !node.said.late, !node.said.suspect,
                           node.has_vote, !node.said.superseded, has_handed_over(node));
     };

@@ -55,7 +55,8 @@ bool is_longest(const Asked& best, const std::vector<Asked>& answering) {
         const bool heard_more =
             !node.said.whole && node.said.epoch >= best.said.epoch &&
             std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
-        return heard_more || std::max(node.said.log_end, node.said.watermark) > best.said.log_end;
+        return heard_more || std::max({node.said.log_end, node.said.watermark,
+                                       node.said.primary_synced}) > best.said.log_end;
     });
 }
 
@@ -129,8 +130,11 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     for (const Asked& node : answering) needed = std::max(needed, node.said.needed);
     if (safe && best.said.leads) return way_to_stuck_node(answering);
     if (safe && replicas >= needed) return way(why, best, "promote", "");
-    const std::string force = " --force --accept-loss --assert-fenced " +
-                              shell_word(missing.empty() ? "none" : missing.front());
+    // Any silent member may be the last primary.
+    std::string silent;
+    for (const std::string& name : missing) silent += (silent.empty() ? "" : ",") + name;
+    const std::string force =
+        " --force --accept-loss --assert-fenced " + shell_word(silent.empty() ? "none" : silent);
     // Only its connections may know that the commits of a last survivor would wait.
     return way(why + ", at the risk of losing commits", best, "promote",
                (safe ? "" : force) + (replicas < std::max(needed, 1u) ? " --degrade" : ""));
@@ -425,10 +429,13 @@ Json way_of_primary(const Asked& primary) {
     if (primary.said.role == "fenced" && !primary.said.superseded)
         return way("the primary is fenced", primary, "unfence", "");
     if (!primary.said.open || primary.said.unmet.empty()) return {};
-    const char* election = !primary.said.is_replaceable
-                               ? ";"
-                               : "; if the replicas run and only this node misses them, stop "
-                                 "its tanistd, so that they elect; otherwise";
+    const char* election =
+        !primary.said.votes
+            ? "; if a silent replica was promoted, stop this node's programs; otherwise"
+        : !primary.said.is_replaceable
+            ? ";"
+            : "; if the replicas run and only this node misses them, stop "
+              "its tanistd, so that they elect; otherwise";
     return way("too few replicas follow for " + primary.said.unmet + election +
                    " start, add, release or wait for one, or at the risk of losing commits with "
                    "this node",
