@@ -191,8 +191,8 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
     if (path_exists(layout.restoring())) {
         return refused("a restore of " + layout.root() +
                        " was interrupted, so databases may be missing; start tanistd again with "
-                       "restore_if_missing, or remove " +
-                       layout.directory);
+                       "restore_if_missing, or move " +
+                       layout.directory + " away, and keep it: it may have the key of the archive");
     }
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->role != Role::replica && TANIST_TRY(is_there(layout.follows()))) {

@@ -292,8 +292,8 @@ std::string await_writable(const Site& site, const OperatorCommand& asked) {
 std::string never_had_primary(const Layout& layout) {
     const std::string why = layout.db + " has never had a primary, so there is nothing to promote";
     if (is_missing_or_empty(layout.db)) return why;
-    return why + "; to begin a new cluster with its data, stop its tanistd, remove " +
-           layout.directory + " and run: tanist init " + layout.argument();
+    return why + "; to begin a new cluster with its data, stop its tanistd, move " +
+           layout.directory + " away, and run: tanist init " + layout.argument();
 }
 
 // Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a

@@ -36,3 +36,34 @@ def the_way_on_prefers_a_replica_that_is_not_known_to_differ(lab):
     create(A, 1), set_up_three(lab), pathlib.Path(B + '-tanist/differs').touch(), lab.kill('a')
     way = lambda: (found := lab.must('status', 'c/x.db')['way_on']) and 'promote' in found['command'] and found
     assert eventually(way)['on'] == 'c'
+
+
+def lose(*patterns):
+    [os.remove(path) for pattern in patterns for path in glob.glob(pattern) if not os.path.isdir(path)]
+
+
+@case
+def the_remedy_of_an_interrupted_restore_deletes_no_key(lab):
+    words = '--archive', lab.folder + '/archive', '--encrypt-at-rest', 'true'
+    lab.small_disk('a'), create(A, 7, megabytes=4), lab.must('init', 'a/'), lab.start('a', *words), lab.wait_archived('a/')
+    lab.stop('a'), lose('a/x.db*', 'a/.group*')
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - 6_000_000)
+        assert 'space' in lab.refusal('--db', 'a/', *words, '--restore-if-missing', 'true')
+    assert 'interrupted' in (text := said(lab, 'init', 'a/')) and os.path.exists('a/.group-tanist/log.key')
+    assert 'or remove' not in text, text
+
+
+@case
+def the_remedy_for_the_pack_of_a_replica_deletes_no_last_copy(lab):
+    create(A, 1), lab.cluster('ab'), lab.kill('a'), lab.stop('b'), os.mkdir('c'), os.mkdir('archive'), shutil.copy('b/.group', 'c')
+    text = lab.refusal('--db', 'c/', '--archive', lab.folder + '/archive', '--restore-if-missing', 'true')
+    assert 'left from a replica' in text and 'remove it' not in text, text
+
+
+@case
+def keys_rotate_advises_no_plain_unfence_on_a_restored_primary(lab):
+    create(A), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 1), db.close()
+    set_back_in_place(lab, 'a', lambda: (start(lab, 'a'), insert(db := lab.waiting(A, 'applied:1'), 2), db.close(), lab.stop('a')))
+    start(lab, 'a'), eventually(lambda: lab.must('status', A).get('set_back'))
+    assert 'set them aside' in said(lab, 'keys', 'rotate', A)

@@ -8,6 +8,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/status/advice.h"
 
 namespace tanist {
 namespace {
@@ -91,6 +92,7 @@ Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile no
             "this voter would lose its vote, and its key protects nothing in a cluster on one "
             "machine; keep that key");
     }
+    if (node.behind) return refused(set_back_advice(layout));  // an unfence would drop commits
     if (node.role == Role::fenced)
         return refused(
             "a new key needs a new epoch, which a fenced node must not begin; unfence it first");

@@ -28,8 +28,8 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
     TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kFirstMarkPatience));
     NodeFile node = TANIST_TRY(set_up_replica(layout, true));
     note(NoteLevel::info, "a restored database waits for its primary",
-         {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
-                            " and run: tanist init " + layout.argument()}});
+         {{"otherwise", "to begin a new cluster, stop this, move " + layout.directory +
+                            " away, and run: tanist init " + layout.argument()}});
     return node;
 }
 
@@ -79,7 +79,8 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
             TANIST_TRY(holds_replica(layout.db))) {
             return refused(
                 layout.db +
-                " is left from a replica; remove it for a restore, or go on from it: tanist init " +
+                " is left from a replica, and may have more than the archive; for a restore, move "
+                "it and all databases away; to go on from it: tanist init " +
                 layout.argument());
         }
         if (layout.is_group() && node.role == Role::unknown)
