@@ -61,9 +61,16 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
                                  "forget-voters` (--force for a leaked key)"};
 }
 
-// A stopped primary must be elected again, without the removed voter. A running one needs an
-// election to take that vote away, and with keys it no longer hears that voter. So a silent member
-// must go first.
+bool holds_lease(const Layout& layout) {
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    const uint64_t until_ns =
+        control ? number(parse_json(control->failover()), "lease_until_ns") : 0;
+    return boot_now() < Instant{static_cast<int64_t>(until_ns)};
+}
+
+// A primary without a lease must be elected again, without the removed voter. A running one needs
+// an election to take that vote away, and with keys it no longer hears that voter. So a silent
+// member must go first.
 Status check_rest_elects(const Layout& layout, const MemberList& rest, const Member& removed,
                          const NodeKey& self, bool runs) {
     const Result<failover::Config> config = config_of(rest);
@@ -106,7 +113,7 @@ Status check_rest_elects(const Layout& layout, const MemberList& rest, const Mem
                                      " too few voters answer to elect a primary; first start or "
                                      "remove the others (--force for a leaked key)"};
     }
-    return refused("this node's daemon is stopped, and without " + removed.name +
+    return refused("this node is stopped or has no lease, and without " + removed.name +
                    " too few voters answer to elect it; first start it and the others; a lone node "
                    "needs `tanist members forget-voters` (--force for a leaked key)");
 }
@@ -278,7 +285,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     TANIST_TRY(check_voters_can_elect(list, removed));
     const bool runs = TANIST_TRY(is_ship_lock_held(layout.ship_lock()));
     if (runs) TANIST_TRY(check_lease_stays(layout, list, removed));
-    TANIST_TRY(check_rest_elects(layout, list, removed, self, runs));
+    TANIST_TRY(check_rest_elects(layout, list, removed, self, runs && holds_lease(layout)));
     const bool has_data = !removed.witness && !is_operator(removed.rights);
     return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
 }

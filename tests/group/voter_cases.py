@@ -1,4 +1,6 @@
 """The rule or the members change between a commit and an election."""
+import signal
+
 from groups import *
 
 
@@ -333,3 +335,13 @@ def a_switchover_waits_for_a_replica_that_is_suspect_for_a_moment(lab):
     a, b, _ = elect(lab, 'abw', 'durable:1')
     lab.kill(b), os.remove(b + '/.group-tanist/ballot'), lab.start(b), lab.streams(a), lab.must('switchover', a)
     assert lab.leader() == b
+
+
+@case
+def a_primary_without_a_lease_removes_no_voter_that_its_election_needs(lab):
+    listed = lambda node: (lab.must('status', node)['failover'] or {}).get('voters', [])
+    create('a/x.db', 1), lab.cluster('abc', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(len(listed(node)) == 3 for node in 'abc'))
+    needed, dead = 'abc'.replace(leader := lab.leader(), '')
+    lab.kill(dead), lab.nodes[leader].send_signal(signal.SIGSTOP)
+    eventually(lambda: all(one['self'] or (one['heard_seconds_ago'] or 9) > 2.1 for one in listed(leader)))
+    assert 'too few voters answer' in str(lab.tanist('members', 'remove', leader, lab.endpoint(needed)).get('error'))
