@@ -86,3 +86,12 @@ def a_stopped_former_primary_gives_no_all_clear(lab):
     lab.kill('a'), lab.start('b'), lab.fail_over(), (stopped := lab.must('diverged', 'list', 'a')), lab.start('a')
     eventually(lambda: lab.saved('a') == [[1, 2]])
     assert not stopped['complete'], stopped
+
+
+@case
+def a_hold_after_a_boot_warns_although_a_reader_has_made_a_control_block(lab):
+    lab.own_machine('b'), create(A, 1), lab.cluster(), shows(B, 1)
+    with lab.write_lock(B):
+        insert(lab.waiting(A), 2), eventually(lambda: lab.databases('b')['pending']), lab.stop('b')
+    boot(lab, 'b'), lab.program(B, 'SELECT * FROM t')
+    assert values(B) == [1] and 'get those at the start' in lab.must('hold', 'b').get('warning', '')

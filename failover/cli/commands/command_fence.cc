@@ -58,7 +58,9 @@ std::string why_start_may_apply(const Layout& layout) {
                "whole log";
     if (last && last->is_open()) return "the next daemon completes a commit that was interrupted";
     const Result<Control> control = Control::open(layout.control(), false, false);
-    if (!layout.is_group() || (control && (*control)->group.pending == 0)) return "";
+    // A reader makes an empty block after a boot.
+    const bool is_counted = control && (*control)->group.shown_lsn != 0;
+    if (!layout.is_group() || (is_counted && (*control)->group.pending == 0)) return "";
     return "some databases may lack commits that the pack has, and get those at the start";
 }
 
