@@ -95,3 +95,12 @@ def a_hold_after_a_boot_warns_although_a_reader_has_made_a_control_block(lab):
         insert(lab.waiting(A), 2), eventually(lambda: lab.databases('b')['pending']), lab.stop('b')
     boot(lab, 'b'), lab.program(B, 'SELECT * FROM t')
     assert values(B) == [1] and 'get those at the start' in lab.must('hold', 'b').get('warning', '')
+
+
+@case
+def the_doctor_passes_no_replica_that_has_no_database(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), lab.stop('b')
+    for path in glob.glob(B) + glob.glob(B + '-[ws]*'):
+        os.remove(path)
+    start(lab, 'b'), eventually(lambda: lab.must('status', B)['data'] == 'empty')
+    assert any(one['check'] == 'replicas' and one['level'] == 'fail' for one in lab.tanist('doctor', A)['findings'])

@@ -469,6 +469,12 @@ void find_replicas(const Layout& layout, const Json& status, const LastChange& l
                 "replicas",
                 endpoint + " is a replica, and gets no data because it was added as a witness",
                 "remove that member, and add it without --witness");
+        } else if (said.is_incomplete) {
+            findings.fails("replicas", endpoint + " runs, and cannot read its state",
+                           "see its status");
+        } else if (said.role == "replica" && !said.whole && !has_engine(layout, status)) {
+            findings.fails("replicas", endpoint + " has no whole database, and needs a sync",
+                           engine_command(layout));
         } else if (said.reached) {
             find_lag(session, findings);
             findings.passes("replicas", endpoint + " answers");
