@@ -20,7 +20,10 @@ def tanist(get_response):
             response = get_response(request)
             if response.status_code >= 500:
                 transaction.set_rollback(True)
-        response.set_cookie("tanist", pragma("tanist_position"), httponly=True)
+        try:
+            response.set_cookie("tanist", pragma("tanist_position"), httponly=True)
+        except OperationalError:  # the write has happened, so the request must not fail
+            response.set_cookie("tanist", "unknown", max_age=60, httponly=True)
         return response
 
     return middleware
@@ -33,10 +36,10 @@ def pragma(text):
 
 def has_own_write(request):
     position = request.COOKIES.get("tanist", "")
-    if not re.fullmatch("[0-9]+:[0-9]+", position) or pragma("tanist_role") == "primary":
+    if not re.fullmatch("[0-9]+:[0-9]+|unknown", position) or pragma("tanist_role") == "primary":
         return True
     try:
-        return pragma(f"tanist_wait = '{position}'")
+        return position != "unknown" and pragma(f"tanist_wait = '{position}'")
     except OperationalError:
         return False
 

@@ -10,12 +10,21 @@ const WAIT_MS = 1000;
 module.exports = db => {
   const pragma = name => Object.values(db.prepare(`PRAGMA ${name}`).get())[0];
 
-  // PRAGMA tanist_wait would stop the event loop.
+  function position() {
+    try {
+      return pragma('tanist_position');
+    } catch {
+      return 'unknown';
+    }
+  }
+
+  // PRAGMA tanist_wait would stop the event loop. So would the position of a fenced node.
   async function hasOwnWrite(request) {
-    const wanted = /(?:^|; )tanist=(\d+):(\d+)/.exec(request.headers.cookie ?? '');
+    const wanted = /(?:^|; )tanist=(?:(\d+):(\d+)|unknown)/.exec(request.headers.cookie ?? '');
     if (!wanted || pragma('tanist_role') === 'primary') return true;
     for (const end = performance.now() + WAIT_MS; performance.now() < end; await sleep(2)) {
-      const [epoch, lsn] = pragma('tanist_position').split(':').map(Number);
+      if (!wanted[1] || pragma('tanist_role') !== 'replica') return false;
+      const [epoch, lsn] = position().split(':').map(Number);
       if (epoch >= wanted[1] && lsn >= wanted[2]) return true;
     }
     return false;
@@ -45,7 +54,8 @@ module.exports = db => {
     } finally {
       if (db.isTransaction) db.exec('ROLLBACK');
     }
-    response.cookie('tanist', pragma('tanist_position'), {httpOnly: true, encode: String});
+    const at = position();  // the write has happened, so the request must not fail
+    response.cookie('tanist', at, {httpOnly: true, encode: String, ...(at === 'unknown' && {maxAge: 60000})});
   }
 
   return async (request, response, next) => {

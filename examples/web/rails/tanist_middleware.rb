@@ -19,7 +19,7 @@ class TanistMiddleware
 
     # One COMMIT, so one wait for the replica.
     response = ActiveRecord::Base.transaction { @app.call(env) }
-    request.cookie_jar[:tanist] = { value: pragma("tanist_position"), httponly: true }
+    request.cookie_jar[:tanist] = cookie
     response
   end
 
@@ -28,11 +28,18 @@ class TanistMiddleware
   # select_value would answer from the query cache.
   def pragma(text) = ActiveRecord::Base.connection.exec_query("PRAGMA #{text}").rows[0][0]
 
+  # The write has happened, so the request must not fail.
+  def cookie
+    { value: pragma("tanist_position"), httponly: true }
+  rescue ActiveRecord::StatementInvalid
+    { value: "unknown", expires: Time.now + 60, httponly: true }
+  end
+
   def own_write?(request)
     position = request.cookies["tanist"]
-    return true if !position&.match?(/\A\d+:\d+\z/) || pragma("tanist_role") == "primary"
+    return true if !position&.match?(/\A(\d+:\d+|unknown)\z/) || pragma("tanist_role") == "primary"
 
-    pragma("tanist_wait = '#{position}'")
+    position != "unknown" && pragma("tanist_wait = '#{position}'")
   rescue ActiveRecord::StatementInvalid
     false
   end
