@@ -8,10 +8,11 @@
 namespace tanist {
 namespace {
 
-// True if whatever meets `rule` meets `other`, too.
+// True if whatever meets `rule` meets `other`, too. A majority may grow before the commit ends.
 bool implies(const AckRule& rule, const AckRule& other, uint32_t replicas) {
+    const uint32_t spare = other.majority && !rule.majority ? 1 : 0;
     return rule.level >= other.level &&
-           replicas_needed(rule, replicas) >= replicas_needed(other, replicas);
+           replicas_needed(rule, replicas) >= replicas_needed(other, replicas) + spare;
 }
 
 }  // namespace

@@ -218,3 +218,11 @@ def a_deleted_attached_database_ends_no_wait_on_a_replica(lab):
     create('a/x.db'), create('a/y.db'), lab.cluster(), (reader := with_y(lab, 'b'))
     os.remove('a/y.db'), eventually(lambda: not os.path.exists('b/y.db')), insert(db := lab.connect('a/x.db'), 1)
     shows('b/x.db', 1), reader.execute('SELECT * FROM main.t').fetchall(), ask(reader, f"wait('{ask(db, 'position()')}')")
+
+
+@case
+def an_attached_database_keeps_its_majority_when_a_member_joins(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster('abc', ack='durable:majority', ack_timeout='1s')
+    ask(db := with_y(lab, 'a'), "ack('durable:1')"), db.executescript('BEGIN; INSERT INTO y.t VALUES(1)')
+    lab.start('d'), lab.add('a', 'd'), eventually(lambda: len(lab.must('status', 'a')['replicas']) == 3), lab.kill('c', 'd')
+    assert failure(db, 'COMMIT') == UNCONFIRMED
