@@ -177,27 +177,27 @@ Result<std::string> wait_in_file(DatabaseFile& file, const std::string& wanted, 
     }
 }
 
-// The connection can read no old data from a file that was deleted or replaced.
+// If a file was deleted or replaced, only an open transaction can still read it.
 bool is_readable(DatabaseFile& file) {
     file.gate.follow_control_to_read(file);
-    return !file.has_lost_name();
+    return !file.has_lost_name() || file.gate.has_snapshot();
 }
 
-// A main database also answers for the attached ones of its group, if they count. A primary's
-// answer covers the commits to all of them, and a replica's answer is readable in all of them.
-Result<std::string> ask_each(DatabaseFile& file, const auto& counts, const auto& question) {
-    Result<std::string> answer = question(file);
-    if (!file.is_main || !file.in_group() || file.connection == nullptr) return answer;
+// A main database also answers for the attached ones of its group.
+void for_each_attached(const DatabaseFile& file, const DatabaseUse& use) {
+    if (!file.is_main || !file.in_group() || file.connection == nullptr) return;
     sqlite3* db = *file.connection;
-    const auto ask_attached = [&](DatabaseFile& attached) {
-        if (!answer || attached.layout.db != file.layout.db || !counts(attached)) return;
-        Result<std::string> next = question(attached);
-        const bool is_lower = next && parse_position(*next) < parse_position(*answer);
-        if (!next || is_lower == (attached.role() == Role::replica)) answer = std::move(next);
-    };
-    for (int index = 2; const char* schema = schema_name(db, index); ++index)
-        with_database(db, schema, ask_attached);
-    return answer;
+    for (int index = 2; const char* schema = schema_name(db, index); ++index) {
+        with_database(db, schema, [&](DatabaseFile& attached) {
+            if (attached.layout.db == file.layout.db && is_readable(attached)) use(attached);
+        });
+    }
+}
+
+// A primary's position covers the commits to both files. A replica's is readable in both.
+void merge_position(Result<std::string>& position, Result<std::string> other, Role role) {
+    const bool is_lower = other && parse_position(*other) < parse_position(*position);
+    if (!other || is_lower == (role == Role::replica)) position = std::move(other);
 }
 
 }  // namespace
@@ -209,8 +209,9 @@ std::string role_text(DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);
     const bool has_had_lease = file.control && file.control->lease_deadline_ns != 0;
     const bool awaits_lease = !file.active && !has_had_lease && has_voters(file.layout);
-    const bool leads = file.may_commit() && !awaits_lease && file.lease() != LeaseGate::closed &&
-                       !file.follows_pack();
+    bool leads = file.may_commit() && !awaits_lease && file.lease() != LeaseGate::closed &&
+                 !file.follows_pack();
+    for_each_attached(file, [&](DatabaseFile& attached) { leads &= !attached.follows_pack(); });
     return to_string(leads ? Role::primary : Role::fenced);
 }
 
@@ -220,18 +221,25 @@ std::string primary_text(const DatabaseFile& file) {
 }
 
 Result<std::string> position_text(DatabaseFile& file) {
-    const auto counts = [&](DatabaseFile& attached) {
-        return file.role() == Role::replica ? is_readable(attached) : attached.active;
-    };
-    return ask_each(file, counts, position_of_file);
+    Result<std::string> position = position_of_file(file);
+    for_each_attached(file, [&](DatabaseFile& attached) {
+        // Only an active file can have commits of this connection.
+        if (position && (attached.active || file.role() == Role::replica))
+            merge_position(position, position_of_file(attached), file.role());
+    });
+    return position;
 }
 
 Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {
     file.of_connection.share(file);
     const Instant began = boot_now();
     const std::chrono::milliseconds timeout = file.policy().timeout;
-    return ask_each(file, is_readable,
-                    [&](DatabaseFile& one) { return wait_in_file(one, wanted, began, timeout); });
+    Result<std::string> reached = wait_in_file(file, wanted, began, timeout);
+    for_each_attached(file, [&](DatabaseFile& attached) {
+        if (reached)
+            merge_position(reached, wait_in_file(attached, wanted, began, timeout), file.role());
+    });
+    return reached;
 }
 
 Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,

@@ -16,8 +16,8 @@ struct DatabaseFile;
 int run_pragma(DatabaseFile& file, char** words);
 
 // Position of this database's last commit, once it is captured (on a replica: applied).
-// unreachable: no engine captured it in time. In a group, this function and wait_position() let a
-// main database answer for the attached ones, too.
+// unreachable: no engine captured it in time. In a group, this function, role_text() and
+// wait_position() let a main database answer for the attached ones, too.
 Result<std::string> position_text(DatabaseFile& file);
 std::string role_text(DatabaseFile& file);
 // Endpoint of the primary, as this node last knew it; "" if unknown.

@@ -63,6 +63,7 @@ class WalGate {
     bool has_lost_wal(DatabaseFile& file);
     // Writes check whether the file was emptied. After this call, the next read does, too.
     void check_next_read() { checks_read_ = true; }
+    bool has_snapshot() const { return shared_ != 0; }
     // True inside a read transaction that began before the last commit.
     bool reads_old_snapshot() const;
     // If the node was set up anew, takes its new control block. A transaction that may write keeps

@@ -226,3 +226,18 @@ def an_attached_database_keeps_its_majority_when_a_member_joins(lab):
     ask(db := with_y(lab, 'a'), "ack('durable:1')"), db.executescript('BEGIN; INSERT INTO y.t VALUES(1)')
     lab.start('d'), lab.add('a', 'd'), eventually(lambda: len(lab.must('status', 'a')['replicas']) == 3), lab.kill('c', 'd')
     assert failure(db, 'COMMIT') == UNCONFIRMED
+
+
+@case
+def a_deleted_attached_database_takes_no_position_after_begin_immediate(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), (db := with_y(lab, 'a')).executescript('BEGIN IMMEDIATE; INSERT INTO main.t VALUES(1); COMMIT')
+    [os.remove(path) for path in glob.glob('a/y.db*')], eventually(lambda: not os.path.exists('b/y.db')), insert(db, 2), shows('b/x.db', 1, 2)
+    ask(db, 'position()')
+
+
+@case
+def a_wait_fails_beside_an_old_snapshot_of_a_replaced_attached_database(lab):
+    create('a/x.db'), create('a/y.db', 1), lab.cluster(), (reader := with_y(lab, 'b')).executescript('BEGIN; SELECT * FROM y.t')
+    [os.remove(path) for path in glob.glob('a/y.db*')], eventually(lambda: not os.path.exists('b/y.db'))
+    create('a/y.db', 2), shows('b/y.db', 2), (at := ask(lab.connect('a/y.db'), 'position()'))
+    assert failure(reader, f"SELECT tanist_wait('{at}')")

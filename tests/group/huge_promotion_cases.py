@@ -128,3 +128,10 @@ def a_file_that_is_behind_is_not_called_primary(lab):
     set_up(lab), slow_down('b/y.db*', lambda: commit_hugely(lab)), (db := lab.connect('b/y.db')).execute('SELECT * FROM t').fetchall()
     others_take_writes(lab)
     assert db.execute('SELECT tanist_role()').fetchone() == ('fenced',)
+
+
+@case
+def a_connection_whose_attached_file_is_behind_is_not_called_primary(lab):
+    set_up(lab), slow_down('b/y.db*', lambda: commit_hugely(lab))
+    (db := lab.connect('b/x.db')).executescript("ATTACH 'b/y.db' AS y; SELECT * FROM y.t"), others_take_writes(lab)
+    assert db.execute('SELECT tanist_role()').fetchone() == ('fenced',)
