@@ -187,8 +187,8 @@ Status ApplyLoop::refuse_foreign_database() {
     const std::string sentence =
         layout.db +
         " holds another database, so this replica takes no sync; move that file away, or start "
-        "tanistd with --replace; to make it a primary, stop tanistd and remove " +
-        layout.directory;
+        "tanistd with --replace; to make it a primary, stop tanistd, and move " +
+        layout.directory + " away";
     shared_.control.set_problem(Topic::database, is_foreign ? sentence : "");
     return is_foreign ? refused(sentence) : ok_status();
 }

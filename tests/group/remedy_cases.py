@@ -67,3 +67,10 @@ def keys_rotate_advises_no_plain_unfence_on_a_restored_primary(lab):
     set_back_in_place(lab, 'a', lambda: (start(lab, 'a'), insert(db := lab.waiting(A, 'applied:1'), 2), db.close(), lab.stop('a')))
     start(lab, 'a'), eventually(lambda: lab.must('status', A).get('set_back'))
     assert 'set them aside' in said(lab, 'keys', 'rotate', A)
+
+
+@case
+def init_advises_to_delete_no_key_of_a_restored_node(lab):
+    create('a/x.db', 7), lab.must('init', 'a/'), lab.start('a', *(words := ('--archive', lab.folder + '/archive')))
+    lab.wait_archived('a/'), lab.stop('a'), os.mkdir('b'), lab.start('b', *words, '--restore-if-missing', 'true')
+    assert 'and move' in str(lab.tanist('init', 'b/'))

@@ -35,8 +35,8 @@ Status refuse_follower(const Layout& layout) {
     if (node.role == Role::witness || !node.cluster.is_zero())
         return refused(is + "; run this on its primary");
     return refused(is +
-                   " that has no primary yet; to make it a primary, stop its tanistd and remove " +
-                   layout.directory);
+                   " that has no primary yet; to make it a primary, stop its tanistd, and move " +
+                   layout.directory + " away");
 }
 
 // Without its directory, a moved database would take writes that nothing replicates.
