@@ -1,6 +1,7 @@
 // The packer's rounds. packer_scan.cc and packer_names.cc find the files, and packer_file.cc has
 // the steps for one. packer_disks.cc keeps a slow disk from delaying the rounds. packer_gate.cc
-// stops the writers for a switchover or a fence.
+// stops the writers for a switchover or a fence. packer_pace.cc keeps large changes off a busy
+// link.
 #include "replicator/group/packer/packer.h"
 
 #include <algorithm>
@@ -11,7 +12,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/shm/failed_wal_sync.h"
-#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -22,8 +22,6 @@ constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kBulkShortest = 1ms;
 constexpr Nanos kExtendsUntil = 40ms;  // after a round's start
-constexpr Nanos kCommitIsRecentFor = 10s;
-constexpr Nanos kArchivePatience = 2s;
 constexpr Nanos kRestForEach = 1ms;
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kBetweenRoomChecks = 200ms;
@@ -527,49 +525,6 @@ Status Packer::tidy() {
         bytes += done;
     }
     return ok_status();
-}
-
-bool Packer::commits_wait() const {
-    return policy_of_node(control_).rule.waits() || !rules_in_force(control_, boot_now()).empty();
-}
-
-// True: more small commits are likely, and would queue behind large changes on the link. An archive
-// needs those changes, too, and no replica may keep them from it for long.
-bool Packer::has_recent_commits() const {
-    const Instant now = boot_now();
-    if (!small_commit_at_ || now - *small_commit_at_ >= kCommitIsRecentFor) return false;
-    const Instant oldest{control_->group.pending_since_ns.load()};
-    const bool archive_waits =
-        oldest.ns != 0 && now - oldest > kArchivePatience &&
-        (control_.archive(ArchiveKind::store) || control_.archive(ArchiveKind::command));
-    return !archive_waits && has_streaming_replica();
-}
-
-// A slow job keeps its file's commits from the archive, and lets its WAL grow. So jobs wait for the
-// link only while commits need it. An interrupted job hurries, because a slow one might never end.
-void Packer::pace_long_steps() {
-    const Instant now = boot_now();
-    long_steps_.set_streaming(has_streaming_replica(), now);
-    long_steps_.confirmed(control_.acks().durable_somewhere(),
-                          Nanos(control_->group.round_trip_ns.load()), now);
-    if (long_steps_.has_room(now)) return;
-    const bool is_degraded = control_->confirmations == 1;  // the voters ask for none
-    const bool waits = is_degraded ? !rules_in_force(control_, now).empty() : commits_wait();
-    const auto is_urgent = [waits](const auto& one) {
-        const Work& work = *one.second;
-        if (!work.job) return false;
-        if (!waits && work.is_awaited()) return true;  // that program waits only for the packer
-        return work.broken_reads > 0 && (!work.job->is_new() || work.releases);
-    };
-    if ((!waits && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
-        long_steps_.hurry(now);
-}
-
-bool Packer::has_streaming_replica() const {
-    for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
-        if (control_.peer(i, 0ns).state == PeerState::streaming) return true;
-    }
-    return false;
 }
 
 // Elections count on this node to keep what replicas have confirmed. So the pack's WAL is synced

@@ -176,13 +176,14 @@ class Packer {
     std::set<int64_t> files_with_job() const;
     bool may_tidy();
     Status tidy();
+    void answer();
+    void show();
+    // packer_pace.cc
     bool commits_wait() const;
     bool has_recent_commits() const;
     bool commits_need_link() const { return commits_wait() || has_recent_commits(); }
     void pace_long_steps();
     bool has_streaming_replica() const;
-    void answer();
-    void show();
     // packer_scan.cc
     Status scan();
     Status continue_scan();
