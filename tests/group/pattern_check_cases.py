@@ -90,5 +90,5 @@ def a_repeated_init_passes_although_a_directory_has_become_a_link(lab):
 @case
 def an_init_that_cannot_make_the_pack_drops_no_database(lab):
     create('a/x.db', 1), create('a/y.sqlite', 1), lab.cluster(), lab.stop('a'), os.remove('a/.group'), os.rename('a/x.db', 'x')
-    assert 'x.db is missing' in str(lab.tanist('init', 'a', '--drop', '--pattern', '*.db'))
+    assert 'cannot be read: x.db' in str(lab.tanist('init', 'a', '--drop', '--pattern', '*.db'))
     os.rename('x', 'a/x.db'), lab.must('init', 'a'), lab.start('a'), run('a/y.sqlite', 'INSERT INTO t VALUES(2)'), shows('b/y.sqlite', 1, 2)
