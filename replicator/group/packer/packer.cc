@@ -21,7 +21,8 @@ constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kBulkShortest = 1ms;
-constexpr Nanos kExtendsUntil = 40ms;  // after a round's start
+constexpr Nanos kQueueLongestForEach = 20us;  // of its files; see take_short_steps()
+constexpr Nanos kExtendsUntil = 40ms;         // after a round's start
 constexpr Nanos kRestForEach = 1ms;
 constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kBetweenRoomChecks = 200ms;
@@ -350,7 +351,9 @@ void Packer::round() {
         report_unmarked(done.error());
     else if (done || (is_primary && done.error().code != Errc::busy))
         ledger_.set_problem(".", done);
+    const Instant shown_from = boot_now();
     show();
+    show_took_ = boot_now() - shown_from;
 }
 
 void Packer::show() {
@@ -391,7 +394,9 @@ Status Packer::pack_what_is_due() {
     TANIST_TRY(find_renames());
     TANIST_TRY(take_backlog());
     std::map<Queue, DueFiles> due = find_due();
-    for (const Queue queue : queue_order_) TANIST_TRY(take_short_steps(queue, due[queue]));
+    const Nanos overhead = show_took_ + (boot_now() - round_at_);
+    for (const Queue queue : queue_order_)
+        TANIST_TRY(take_short_steps(queue, due[queue], overhead));
     // Every commit queues behind the long jobs' pages, so a round takes only one step of those.
     const bool has_room = long_steps_.has_room(boot_now());
     bool stepped = has_room && long_steps_.end_full_batch();
@@ -447,25 +452,29 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
 
 // Hundreds of writers leave the packer little of its time. If only time bounded their queue, each
 // sync of the pack would answer few of them. Too many answers at once would overwrite each other.
-Status Packer::take_short_steps(Queue queue, const DueFiles& files) {
+//
+// A round's `overhead` walks all changed files. On a busy processor, that walk over thousands takes
+// far longer than kQueueLongest. Their steps then get as much time, or they would hardly advance.
+Status Packer::take_short_steps(Queue queue, const DueFiles& files, Nanos overhead) {
+    const Nanos longest =
+        std::max(kQueueLongest, std::min(overhead, kQueueLongestForEach * std::ssize(files)));
     const bool has_only_commits = queue == Queue::commits && files.size() == round_files_;
     const Instant began = boot_now();
     // The answers follow the round. So while a program waits, such a queue only doubles that round.
-    Instant end =
-        began + (gives_way(queue) ? std::clamp(began - round_at_, kBulkShortest, kQueueLongest)
-                                  : kQueueLongest);
+    Instant end = began + (gives_way(queue) ? std::clamp(began - round_at_, kBulkShortest, longest)
+                                            : longest);
     int64_t owed =
         queue == Queue::awaited ? std::min<size_t>(files.size(), ControlGroup::kAnswers) / 2 : 0;
     for (const auto& [since, name] : files) {
         if (gives_way(queue) && !long_steps_.batch_has_room(boot_now())) break;
         TANIST_TRY(advance_or_retry(*name));
         if (--owed > 0 || boot_now() <= end) continue;
-        if (gives_way(queue) && boot_now() - began < kQueueLongest && !is_asked()) {
+        if (gives_way(queue) && boot_now() - began < longest && !is_asked()) {
             end = boot_now() + kBulkShortest;
             continue;
         }
         if (!has_only_commits || !may_extend_round()) break;
-        end = boot_now() + kQueueLongest;
+        end = boot_now() + longest;
     }
     return ok_status();
 }

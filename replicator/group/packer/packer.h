@@ -169,7 +169,7 @@ class Packer {
     Status open_pack();
     Status pack_what_is_due();
     std::map<Queue, DueFiles> find_due();
-    Status take_short_steps(Queue queue, const DueFiles& files);
+    Status take_short_steps(Queue queue, const DueFiles& files, Nanos overhead);
     bool is_asked() const;  // a program waits for this round or the next
     bool may_extend_round() const;
     Status take_long_step(const DueFiles& files);
@@ -302,6 +302,7 @@ class Packer {
     Instant tidy_due_;               // room was short
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;
+    Nanos show_took_{0};                      // in the last round
     std::optional<Instant> small_commit_at_;  // the last one that was packed
     size_t round_files_ = 0;
     Instant examined_until_;  // each change from before then has had a step, or its file has a job
