@@ -102,7 +102,10 @@ TEST_CASE("rule: an empty tanist.toml, as while it is rewritten, does not end th
     const Cluster cluster;
     App open(cluster.uri());
     set_in_file(cluster, "ack = 'durable:1'");
-    REQUIRE(eventually([&] { return open.ask("PRAGMA tanist_ack") == "durable:1"; }));
+    // A connection may take the rule from the file before any engine has read it.
+    REQUIRE(eventually([&] {
+        return open.ask("PRAGMA tanist_status").find(R"("ack":"durable:1")") != std::string::npos;
+    }));
     std::filesystem::resize_file(Layout(cluster.primary()).settings(), 0);
     CHECK(App(cluster.uri()).ask("PRAGMA tanist_ack") == "durable:1");
     CHECK(open.ask("PRAGMA tanist_ack") == "durable:1");
