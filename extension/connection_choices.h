@@ -1,4 +1,4 @@
-// What a connection has chosen for its commits. SQLite shows a URI or a PRAGMA to only one file. In
+// The choices of a connection for its commits. SQLite shows a URI or a PRAGMA to only one file. In
 // a group, the main database therefore shares its choices with the attached ones.
 //
 // One object for each DatabaseFile, with that file's thread rule. A file in a shared cache belongs
@@ -23,7 +23,7 @@ class ConnectionChoices {
     // Call after record(), and before each write. Does nothing outside a group.
     void share(const DatabaseFile& file);
     // Returns the file's policy, with the main database's choices where the file has made none.
-    // None of those weakens the file's rule, because it may be meant for the main database alone.
+    // No such choice weakens the file's rule, because a choice may be meant for `main` alone.
     CommitPolicy policy_of(const DatabaseFile& file) const;
 
   private:

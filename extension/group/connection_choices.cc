@@ -8,7 +8,7 @@
 namespace tanist {
 namespace {
 
-// True if whatever meets `rule` meets `other`, too. A majority may grow before the commit ends.
+// True if each commit that meets `rule` also meets `other`. A majority may grow during a commit.
 bool implies(const AckRule& rule, const AckRule& other, uint32_t replicas) {
     const uint32_t spare = other.majority && !rule.majority ? 1 : 0;
     return rule.level >= other.level &&
@@ -42,7 +42,7 @@ CommitPolicy ConnectionChoices::policy_of(const DatabaseFile& file) const {
     const CommitPolicy main = unpack_commit_policy(of_main_->policy);
     const uint32_t replicas = file.control ? file.control->peers.load() : 0;
     if ((taken & kAck) != 0 && implies(main.rule, policy.rule, replicas)) policy.rule = main.rule;
-    // A degrade, or an earlier one, would weaken the file's own rule.
+    // If the file's own rule waits, that rule must not begin to degrade, or degrade sooner.
     const auto weakens = [&](const CommitPolicy& one) {
         return file.settings.commit.rule.waits() && one.on_timeout == OnTimeout::degrade;
     };

@@ -145,7 +145,7 @@ Status extract_named(Pack& pack, const std::string& name, const Extraction& how)
     for (const std::string& other : names) {
         if (base_name(other) == base_name(name)) return invalid(absent + "it has " + other);
     }
-    return invalid(absent + "if it was deleted or renamed, choose an earlier one");
+    return invalid(absent + "if it was deleted or renamed, choose an earlier position");
 }
 
 Status extract_missing(const SqliteApi& api, const std::string& pack, const Layout& layout) {

@@ -101,8 +101,7 @@ struct ReplicaShared {
     std::atomic<bool> held{false};          // apply nothing, by order of an operator
     std::atomic<uint64_t> hold_version{1};  // grows after each change of `held`
     std::atomic<uint64_t> hold_obeyed{0};   // apply writes: the version in force
-    // Stores the order, and sets `held`. If that write fails, a hold begins, and a release does
-    // not.
+    // Stores the order, and sets `held`. If the write fails, only a hold takes effect.
     Status set_held(bool ordered);
     void complete_hold();  // after a failed write, makes Layout::hold() agree with `held`
     bool applies_late() const { return held.load() || settings.apply_delay.count() != 0; }
@@ -118,8 +117,7 @@ struct ReplicaShared {
     mutable std::mutex exchanging_;  // guards the pointer `log` against other threads
     std::mutex keeping_differs_;     // guards the writes of Layout::differs() and of the next field
     std::atomic<bool> differs_is_unwritten_{false};
-    std::mutex
-        keeping_hold_;  // guards the writes of Layout::hold(), of `held` and of the next field
+    std::mutex keeping_hold_;  // guards writes of Layout::hold(), `held` and the next field
     std::atomic<bool> hold_is_unwritten_{false};
 };
 

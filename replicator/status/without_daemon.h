@@ -11,7 +11,7 @@
 
 namespace tanist {
 
-// What the last daemon has left unsettled. `control` is null after a boot. A sentence may be "".
+// The notices that the last daemon has left. `control` is null after a boot. A sentence may be "".
 std::vector<std::string> notices_of_last_daemon(const Layout& layout, Role role,
                                                 const Control* control);
 // Sets `last_reported` to the first problem that the last daemon of a group has reported, if any.

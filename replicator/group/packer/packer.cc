@@ -453,8 +453,8 @@ std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
 // Hundreds of writers leave the packer little of its time. If only time bounded their queue, each
 // sync of the pack would answer few of them. Too many answers at once would overwrite each other.
 //
-// A round's `overhead` walks all changed files. On a busy processor, that walk over thousands takes
-// far longer than kQueueLongest. Their steps then get as much time, or they would hardly advance.
+// Each round walks all changed files, which takes `overhead`. On a busy processor, that time may be
+// far above kQueueLongest. The steps then get as much time, or the files would hardly advance.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files, Nanos overhead) {
     const Nanos longest =
         std::max(kQueueLongest, std::min(overhead, kQueueLongestForEach * std::ssize(files)));

@@ -1,4 +1,4 @@
-// When the packer's large changes must leave the link to small commits.
+// The pace of the packer's large changes, which must leave the link to small commits.
 #include <algorithm>
 
 #include "replicator/group/packer/packer.h"

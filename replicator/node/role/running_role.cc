@@ -218,7 +218,7 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                 is_repeat ? nullptr : &site_.control->unfinished_hooks);
 }
 
-// A full disk must not stop a change of role. The control block then keeps the debt until a boot.
+// A full disk must not stop a change of role. The control block then counts the hook until a boot.
 void RunningRole::owe_hooks() {
     if (File::open(site_.layout.missed_hook(), File::Mode::create)) return;
     if (!std::exchange(owes_in_block_, true)) ++site_.control->unfinished_hooks;
