@@ -1,7 +1,7 @@
-// The packer's rounds. packer_scan.cc and packer_names.cc find the files, and packer_file.cc has
-// the steps for one. packer_disks.cc keeps a slow disk from delaying the rounds. packer_gate.cc
-// stops the writers for a switchover or a fence. packer_pace.cc keeps large changes off a busy
-// link.
+// The packer's rounds. packer_scan.cc and packer_names.cc find the files, packer_queues.cc orders
+// them, and packer_file.cc has the steps for one. packer_disks.cc keeps a slow disk from delaying
+// the rounds. packer_gate.cc stops the writers for a switchover or a fence. packer_pace.cc keeps
+// large changes off a busy link.
 #include "replicator/group/packer/packer.h"
 
 #include <algorithm>
@@ -23,11 +23,8 @@ constexpr Nanos kQueueLongest = 10ms;    // in one round
 constexpr Nanos kBulkShortest = 1ms;
 constexpr Nanos kQueueLongestForEach = 20us;  // of its files; see take_short_steps()
 constexpr Nanos kExtendsUntil = 40ms;         // after a round's start
-constexpr Nanos kRestForEach = 1ms;
-constexpr Nanos kBetweenFolds = 10ms;
 constexpr Nanos kBetweenRoomChecks = 200ms;
 constexpr Nanos kOverdueAfter = 200ms;
-constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
@@ -146,8 +143,14 @@ void Packer::run() {
                 ledger_.set_problem(".files", restore_own_files());
                 ledger_.set_problem(".hangs", check_reads(kHangIsProblemAfter));
             }
+            const size_t was_active = active_.size();
             listen();
-            if (until_due() <= 0ns) round();
+            if (until_due() <= 0ns) {
+                round();
+            } else if (pack_ && active_.size() > was_active) {  // they wait for the link
+                survey_active();
+                show();
+            }
             wait = std::min(wait, compare_pages());
             ledger_.publish(control_->group);
             wait = std::clamp(std::min(until_due(), stamps_due_ - boot_now()), 0ns, wait);
@@ -173,77 +176,6 @@ Status Packer::restore_own_files() {
     if (!path_exists(layout_.unpacked())) control_->unpacked_hash.store(0);
     if (pack_) TANIST_TRY(remove_path(layout_.dropped()));  // a round has stored the patterns
     return watch_.patterns().restore(layout_);
-}
-
-Nanos Packer::until_due() const {
-    const Instant now = boot_now();
-    Instant due = std::min(scan_due_, relisting_due_);
-    if (!resting_.empty()) due = std::min(due, resting_.begin()->first);
-    if (!backlog_.empty() || !unlisted_.empty() || !tickets_.empty()) due = now;
-    const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
-    if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
-    if (folded_) due = std::min(due, round_at_ + kBetweenFolds);
-    if (!untidy_.empty()) due = std::min(due, std::max(long_step_due, tidy_due_));
-    const bool batch_is_full = !long_steps_.batch_has_room(now);
-    for (const auto& [name, work] : active_) {
-        const bool is_paced = work->job || (batch_is_full && gives_way(work->queue()));
-        due = std::min(due, is_paced ? std::max(long_step_due, work->due) : work->due);
-    }
-    return std::max(due, not_before_) - now;
-}
-
-Packer::Work& Packer::touch(const std::string& name, bool is_request) {
-    auto& [key, work] = *work_.try_emplace(name, api_, layout_.path_of(name)).first;
-    activate(key, work);
-    const Instant now = work.touched_at = boot_now();
-    if (!is_request || work.changed_at.ns == 0) work.changed_at = now;
-    work.due = work.due.ns == 0 ? now : std::min(work.due, now);
-    if (work.pending_since.ns == 0) work.pending_since = now;
-    work.changed = true;
-    work.overwritten |= overwritten_.erase(name) != 0;
-    return work;
-}
-
-// Events, requests and scans for lost events end a rest. So the pause may grow with the number of
-// resting files. Requires: the file has neither a job nor a connection.
-void Packer::rest(const std::string& name) {
-    auto& [key, work] = *work_.find(name);
-    work.due = std::max(work.due, boot_now() + kRestForEach * std::ssize(resting_));
-    active_.erase(&key);
-    resting_.emplace(work.due, &key);
-    if (work.pending_since.ns != 0 && !behind_.contains(name))
-        resting_changes_.emplace(work.pending_since, &key);
-}
-
-void Packer::end_rest(const std::string& name) {
-    const auto found = work_.find(name);
-    if (found == work_.end() || active_.contains(&found->first)) return;
-    activate(found->first, found->second);
-    found->second.due = boot_now();
-}
-
-void Packer::activate(const std::string& key, Work& work) {
-    if (!active_.emplace(&key, &work).second) return;
-    resting_.erase({work.due, &key});
-    resting_changes_.erase({work.pending_since, &key});
-}
-
-// Requires: the file is active.
-void Packer::erase_work(const std::string& name) {
-    const auto work = work_.find(name);
-    active_.erase(&work->first);
-    work_.erase(work);
-}
-
-// A later scan finds the changes again, but cannot tell a cp from a commit.
-void Packer::clear_work() {
-    for (const auto& [name, work] : work_) {
-        if (work.overwritten) overwritten_.insert(name);
-    }
-    active_.clear();
-    resting_.clear();
-    resting_changes_.clear();
-    work_.clear();
 }
 
 void Packer::start_over(const std::string& name) {
@@ -359,13 +291,13 @@ void Packer::round() {
 void Packer::show() {
     ControlGroup& shown = control_->group;
     const bool fails = gate_ != Gate::closed && !pack_;
-    size_t pending = backlog_.size() + resting_.size() + fails;
+    size_t pending = backlog_.size() + work_.size() - active_.size() + fails;
     Instant oldest{fails ? shown.pending_since_ns.load() : 0};
     if (fails && oldest.ns == 0) oldest = boot_now();
     const auto count = [&](Instant since) {
         if (since.ns != 0 && (oldest.ns == 0 || since < oldest)) oldest = since;
     };
-    if (!resting_changes_.empty()) count(resting_changes_.begin()->first);
+    if (!inactive_changes_.empty()) count(inactive_changes_.begin()->first);
     for (const auto& [name, work] : active_) {
         if (!work->changed && !work->job) continue;
         ++pending;
@@ -420,40 +352,10 @@ Status Packer::pack_what_is_due() {
     return ok_status();
 }
 
-std::map<Packer::Queue, Packer::DueFiles> Packer::find_due() {
-    const Instant now = boot_now();
-    examined_until_ = listed_until_;
-    std::map<Queue, DueFiles> due;
-    jobs_ = round_files_ = 0;
-    in_background_.clear();
-    overdue_reads_.clear();
-    unfinished_.clear();
-    while (!resting_.empty() && resting_.begin()->first <= now) {
-        const std::string& key = *resting_.begin()->second;
-        activate(key, work_.at(key));
-    }
-    for (const auto& [key, active] : active_) {
-        const std::string& name = *key;
-        const Work& work = *active;
-        jobs_ += work.job.has_value();
-        if (work.view.writes_back() || work.view.recovers() || is_running(work.saving))
-            in_background_.insert(work.disk);
-        if (const BoundedReader& reader = work.view.reader(); reader.is_reading())
-            overdue_reads_.emplace_back(work.disk, *reader.overdue_since());
-        if (is_unfinished_copy(name, work)) unfinished_.insert(name);
-        if (work.due > now) continue;
-        if (!work.job) examined_until_ = std::min(examined_until_, work.due);
-        due[work.queue()].emplace_back(work.due, &name);
-        ++round_files_;
-    }
-    for (auto& [queue, files] : due) std::ranges::sort(files);
-    return due;
-}
-
 // Hundreds of writers leave the packer little of its time. If only time bounded their queue, each
 // sync of the pack would answer few of them. Too many answers at once would overwrite each other.
 //
-// Each round walks all changed files, which takes `overhead`. On a busy processor, that time may be
+// Each round walks all active files, which takes `overhead`. On a busy processor, that time may be
 // far above kQueueLongest. The steps then get as much time, or the files would hardly advance.
 Status Packer::take_short_steps(Queue queue, const DueFiles& files, Nanos overhead) {
     const Nanos longest =

@@ -76,6 +76,7 @@ class Packer {
 
   private:
     static constexpr Nanos kReportAfter = 1s;  // a failure that lasts is a problem
+    static constexpr Nanos kAfterPackFailure = 200ms;
 
     // Each queue has its own time in a round, so thousands of files in one hold up no other.
     enum class Queue {
@@ -89,6 +90,9 @@ class Packer {
     // Such a queue gets little time while a program waits, and goes at the pace of the link.
     static bool gives_way(Queue queue) { return queue == Queue::costly || queue == Queue::bulk; }
 
+    // Files by an instant. The names are keys of `work_`.
+    using Schedule = std::set<std::pair<Instant, const std::string*>>;
+
     // A file that has changed, or to which the packer has a connection.
     struct Work {
         Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
@@ -100,7 +104,15 @@ class Packer {
             if (has_given_way && failing_since.ns == 0) return Queue::costly;
             return has_commits ? Queue::commits : Queue::bulk;
         }
+        // True: the file has changed, and holds nothing that a round must look after.
+        bool needs_only_a_step() const {
+            const bool waits = waits_for_disk || is_put_off || waits_since.ns != 0;
+            const bool has_thread = saving.valid() || view.reader().is_reading();
+            return changed && !job && unfinished.id == 0 && !is_awaited() && !waits &&
+                   !has_thread && !view.is_kept() && failing_since.ns == 0 && !is_second_name;
+        }
         FileView view;
+        Schedule* waits_in = nullptr;  // null: it is active
         std::optional<PackJob> job;
         Suspects suspects;      // of the last large change, until a job has ended
         PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
@@ -153,14 +165,7 @@ class Packer {
     Status restore_own_files();
     Status mark_all();
     std::unique_lock<std::mutex> enter();
-    Nanos until_due() const;
-    Work& touch(const std::string& name, bool is_request = false);
     void start_over(const std::string& name);
-    void rest(const std::string& name);
-    void end_rest(const std::string& name);  // if it rests
-    void activate(const std::string& key, Work& work);
-    void erase_work(const std::string& name);
-    void clear_work();
     bool listen();
     void take_changes();
     void record_bypass(const DirectoryWatch::Change& change, Work& work,
@@ -168,7 +173,6 @@ class Packer {
     void round();
     Status open_pack();
     Status pack_what_is_due();
-    std::map<Queue, DueFiles> find_due();
     Status take_short_steps(Queue queue, const DueFiles& files, Nanos overhead);
     bool is_asked() const;  // a program waits for this round or the next
     bool may_extend_round() const;
@@ -178,6 +182,19 @@ class Packer {
     Status tidy();
     void answer();
     void show();
+    // packer_queues.cc
+    Work& touch(const std::string& name, bool is_request = false);
+    Work& activate(const std::string& name);  // requires a Work
+    void activate(const std::string& key, Work& work);
+    void deactivate(const std::string& key, Work& work, Schedule& schedule);
+    void rest(const std::string& name);
+    void end_rest(const std::string& name);  // if it rests
+    void erase_work(const std::string& name);
+    void clear_work();
+    Nanos until_due() const;
+    void survey_active();
+    std::map<Queue, DueFiles> find_due();
+    size_t count_due(Queue queue, size_t most) const;
     // packer_pace.cc
     bool commits_wait() const;
     bool has_recent_commits() const;
@@ -281,19 +298,19 @@ class Packer {
     std::unique_ptr<Pack> pack_;          // null after an error
     std::list<FileView> compared_views_;  // closed after the connections of `work_`
     std::map<std::string, Work> work_;
-    // Each Work is active, or rests until it is due or touched. Steps walk only the active ones,
-    // so thousands of failing files slow no other. The names are keys of `work_`.
+    // Each Work is active, queued or resting: see packer_queues.cc. The names are keys of `work_`.
     std::map<const std::string*, Work*> active_;
-    std::set<std::pair<Instant, const std::string*>> resting_;          // by Work::due
-    std::set<std::pair<Instant, const std::string*>> resting_changes_;  // by Work::pending_since
-    NameSet overwritten_;              // Work::overwritten of the files without a Work
-    std::deque<std::string> backlog_;  // files that may have changed unseen
-    Instant backlog_since_;            // its files count as due since then
-    NameSet arrivals_;                 // they may be known under another name
-    NameSet behind_;                   // as in Layout::behind()
-    NameSet directories_;              // as in Layout::directories(): name, birth, volume
-    NameSet unsaved_tags_;             // packed states that their files have lost
-    NameSet recorded_tags_;            // as in Layout::unsaved()
+    std::map<Queue, Schedule> queued_;  // by Work::due
+    Schedule resting_;                  // by Work::due
+    Schedule inactive_changes_;         // the queued and resting ones, by Work::pending_since
+    NameSet overwritten_;               // Work::overwritten of the files without a Work
+    std::deque<std::string> backlog_;   // files that may have changed unseen
+    Instant backlog_since_;             // its files count as due since then
+    NameSet arrivals_;                  // they may be known under another name
+    NameSet behind_;                    // as in Layout::behind()
+    NameSet directories_;               // as in Layout::directories(): name, birth, volume
+    NameSet unsaved_tags_;              // packed states that their files have lost
+    NameSet recorded_tags_;             // as in Layout::unsaved()
     // The renamed files that a view may still have: that view's name, and the file's identity.
     std::map<std::string, int64_t> closing_;
     // The rest of this pass of compare_stamps(). The copied stamps spare searches in the ledger.

@@ -100,7 +100,7 @@ void report_former_wal(Control& control, const std::string& name) {
 // A failed pack takes the whole round back, and drops every job. So a file whose pages are damaged
 // there is seldom tried. If the damage lasts, that file waits for the other files' jobs.
 Status Packer::advance_or_retry(const std::string name) {
-    Work& work = work_.at(name);
+    Work& work = activate(name);
     const bool waits_for_jobs = work.damaged_tries > 1 && !work.job && jobs_ != 0;
     const bool is_believed = boot_now() < work.damaged_until || waits_for_jobs;
     const Status advanced = is_believed ? work.failure : advance(name, work);

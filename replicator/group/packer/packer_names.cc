@@ -73,16 +73,16 @@ Status Packer::take_backlog() {
     size_t jobs = std::ranges::count_if(active_, [now = boot_now()](const auto& one) {
         return one.second->due <= now && one.second->queue() == Queue::bulk;
     });
-    jobs = std::min(jobs, kBacklogJobs - 1);
+    jobs = std::min(jobs + count_due(Queue::bulk, kBacklogJobs), kBacklogJobs - 1);
     for (size_t polls = 0; polls < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
          ++polls, backlog_.pop_front()) {
         if (polls % kBacklogPrefetched == 0) prefetch_backlog();
         const std::string& name = backlog_.front();
         // A scan is no change, so the grace time of an absent file goes on.
         if (const auto work = work_.find(name); work != work_.end() && work->second.changed) {
-            Instant& due = work->second.due;
-            if (due <= boot_now() && active_.contains(&work->first))
-                due = std::min(due, backlog_since_);
+            const Instant due = work->second.due;
+            if (due > backlog_since_ && due <= boot_now() && work->second.waits_in != &resting_)
+                activate(name).due = backlog_since_;
             continue;
         }
         const KnownFile known = ledger_.get(name);
@@ -487,7 +487,7 @@ Status Packer::mark_all() {
         const auto work = work_.find(name);
         FileView own(api_, layout_.path_of(name));
         if (work == work_.end() || !work->second.job) {
-            FileView& view = work == work_.end() ? own : work->second.view;
+            FileView& view = work == work_.end() ? own : activate(name).view;
             if (const Status set = set_mark(name, view, !is_writable()); !set) outcome = set;
         } else if (!ledger_.get(name).marked) {
             outcome = Error{Errc::busy, name + " is still being read"};

@@ -28,11 +28,13 @@ void Packer::show_unpacked() {
     unpacked_shown_at_ = now;
     std::vector<UnpackedFile> files;
     uint64_t all_bytes = 0;
+    const KnownFile unknown;
     for (const auto& [name, work] : work_) {
         const bool waits = work.changed && now - work.reported_since >= kUnpackedCountsAfter;
         if ((!work.job && !waits) || work.reported_since.ns == 0 || behind_.contains(name))
             continue;
-        const KnownFile known = ledger_.get(name);
+        const auto found = ledger_.files().find(name);  // get() would copy its lists
+        const KnownFile& known = found == ledger_.files().end() ? unknown : found->second;
         const FilePlace& seen = work.job ? work.view.place() : known.place;
         uint64_t bytes = work.job ? work.job->unpacked_bytes(work.view) : 0;
         // A checkpoint may have ended a WAL that the packer could not read.
@@ -85,11 +87,11 @@ Status Packer::record_unpacked() {
             add(name, unix_now_ns() - waited.count());
     };
     for (const auto& [name, work] : active_) add_if_late(*name, *work);
-    // Thousands of files may rest, and must not slow each round.
-    auto resting = resting_changes_.begin();
-    for (size_t i = 0; i <= UnpackedChanges::kFilesMax && resting != resting_changes_.end();
-         ++i, ++resting)
-        add_if_late(*resting->second, work_.at(*resting->second));
+    // Thousands of files may be queued or rest, and must not slow each round.
+    auto inactive = inactive_changes_.begin();
+    for (size_t i = 0; i <= UnpackedChanges::kFilesMax && inactive != inactive_changes_.end();
+         ++i, ++inactive)
+        add_if_late(*inactive->second, work_.at(*inactive->second));
     if (list == unpacked_ || (!commits_anyway && !check_room("", kRoomForList, layout_.root())))
         return ok_status();
     unpacked_ = std::move(list);
