@@ -5,6 +5,7 @@ import resource
 import shutil
 import signal
 import statistics
+import struct
 import threading
 
 from groups import *
@@ -327,3 +328,37 @@ def a_file_beside_its_former_wal_is_locked_before_a_killed_crowd_is_recovered(la
         lab.processes[-1].kill(), lab.processes[-1].wait(), create('new', 2), os.rename('new', 'a/x.db')
     eventually(lambda: locks_on('a/x.db', lab.nodes['a'].pid))
     assert len(glob.glob('a/*-wal')) > 50
+
+
+@case
+def the_deletions_of_a_crowd_share_a_connection_to_the_pack(lab):
+    lab.mount('b', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs'), (paths := crowd('a', 200))
+    create('a/x.db'), lab.cluster(), lab.must('hold', 'b'), [os.remove(path) for path in paths]
+    eventually(lambda: lab.databases('a')['removed'] == 200), insert(lab.waiting('a/x.db'), 1)
+    with open(LIBC.inotify_init1(os.O_NONBLOCK), 'rb', 0) as events:
+        opened, closed = 0x20, 0x18  # the closes keep the opens from merging
+        assert LIBC.inotify_add_watch(events.fileno(), b'b/.group-wal', opened | closed) > 0
+        lab.must('hold', 'b', '--release'), eventually(lambda: glob.glob('b/*.db') == ['b/x.db'])
+        assert sum(mask == opened for _, mask, _, _ in struct.iter_unpack('iIII', events.read())) < 150
+
+
+def cost_of_a_turn(lab):
+    """The packer's least processor time for each sleep, in five samples."""
+    def used():
+        sleeps = (thread / 'status').read_text().split('\nvoluntary_ctxt_switches:')[1].split()[0]
+        return int((thread / 'schedstat').read_text().split()[0]), int(sleeps)
+    thread, costs = lab.thread('a', 'pack'), []
+    for _ in range(5):
+        before = used()
+        after = eventually(lambda: (now := used())[1] > before[1] + 100 and now)
+        costs.append((after[0] - before[0]) / (after[1] - before[1]))
+    return min(costs)
+
+
+@case
+def files_that_wait_for_the_link_are_counted_and_cost_the_packer_nothing(lab):
+    create('a/x.db'), lab.cluster(), (paths := crowd('new', 8000)), insert(lab.waiting('a/x.db'), 1)
+    with frozen(lab, 'b'):
+        arrive(paths[:1000]), (few := cost_of_a_turn(lab)), arrive(paths[1000:])
+        eventually(lambda: lab.databases('a')['pending'] > 6000)
+        assert cost_of_a_turn(lab) < 3 * few

@@ -14,6 +14,7 @@ namespace tanist {
 namespace {
 
 constexpr uint64_t kOpenFilesMax = 1280;
+constexpr size_t kFilesInRoundMax = 1024;  // of each queue
 constexpr Nanos kGivingWayLongest = 500us;
 constexpr Nanos kRescanEvery = 60s;
 constexpr Nanos kLongWorkPoll = 5ms;
@@ -93,12 +94,13 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool rec
         late.others = seen_;
         for (const std::string& name : backlog_) late.names.push_back(LateFiles::hash_of(name));
     }
-    for (const auto& [name, behind] : behind_) {
+    for (const BehindEntry* entry : behind_list_) {
+        const auto& [name, behind] = *entry;
         shown = std::min(shown, behind.shown);
         const bool stays = behind.queue() != Queue::commits || behind.waits_for_readers ||
-                           behind.failing_since.ns != 0 || !may_begin(name);
+                           behind.failing_since.ns != 0 || !may_begin(name, behind);
         if (stays && late.names.size() < LateFiles::kNamesMax)
-            late.names.push_back(LateFiles::hash_of(name));
+            late.names.push_back(behind.hash);
         else
             late.others = std::min(late.others, behind.shown);
     }
@@ -111,8 +113,9 @@ Nanos Unpacker::until_due() const {
     const Instant now = boot_now();
     Instant due = open_.empty() ? now + 1s : close_due_;
     const Instant poll = now + kLongWorkPoll;
-    for (const auto& [name, behind] : behind_) {
-        const bool waits_for_thread = behind.is_long || !may_begin(name);
+    for (const BehindEntry* entry : behind_list_) {
+        const auto& [name, behind] = *entry;
+        const bool waits_for_thread = behind.is_long || !may_begin(name, behind);
         due = std::min(due, waits_for_thread ? std::max(behind.due, poll) : behind.due);
     }
     if (!backlog_.empty() || !next_backlog_.empty() || !unlisted_.empty()) due = now;
@@ -323,12 +326,17 @@ Status Unpacker::update_files() {
 // In the order of their turns. Only a few files can get a thread, so the other long ones stay out.
 std::vector<std::string> Unpacker::find_due(Queue queue) const {
     const Instant now = boot_now();
-    using Entry = const decltype(behind_)::value_type*;
+    struct Entry {
+        Instant due;
+        bool has_commits;
+        const std::string* name;
+    };
     std::vector<Entry> due, for_threads;
-    for (const auto& entry : behind_) {
-        const auto& [name, behind] = entry;
-        if (behind.due <= now && behind.queue() == queue && may_begin(name))
-            (behind.is_long && !does_all() ? for_threads : due).push_back(&entry);
+    for (const BehindEntry* entry : behind_list_) {
+        const auto& [name, behind] = *entry;
+        if (behind.due > now || behind.queue() != queue || !may_begin(name, behind)) continue;
+        (behind.is_long && !does_all() ? for_threads : due)
+            .push_back({behind.due, behind.has_commits, &name});
     }
     std::vector<std::string> names;
     // A large commit must not wait for a thread behind thousands of deletions.
@@ -336,15 +344,17 @@ std::vector<std::string> Unpacker::find_due(Queue queue) const {
         return !one.is_overdue && behind_.at(one.names[0]).has_commits;
     });
     while (!for_threads.empty() && names.size() < free_threads()) {
-        const auto next = std::ranges::min_element(for_threads, {}, [&](Entry one) {
-            return std::pair(commit_has_thread || !one->second.has_commits, one->second.due);
+        const auto next = std::ranges::min_element(for_threads, {}, [&](const Entry& one) {
+            return std::pair(commit_has_thread || !one.has_commits, one.due);
         });
-        commit_has_thread |= (*next)->second.has_commits;
-        names.push_back((*next)->first);
+        commit_has_thread |= next->has_commits;
+        names.push_back(*next->name);
         for_threads.erase(next);
     }
-    std::ranges::sort(due, {}, [](Entry one) { return one->second.due; });
-    for (const Entry one : due) names.push_back(one->first);
+    const auto last = does_all() ? due.end() : due.begin() + std::min(due.size(), kFilesInRoundMax);
+    std::ranges::nth_element(due, last, {}, &Entry::due);
+    std::ranges::sort(due.begin(), last, {}, &Entry::due);
+    for (auto one = due.begin(); one != last; ++one) names.push_back(*one->name);
     return names;
 }
 
@@ -403,9 +413,19 @@ bool Unpacker::is_doubted(const std::string& name) const {
 
 Unpacker::Behind& Unpacker::touch(const std::string& name) {
     if (is_doubted(name)) doubted_.insert(name);
-    Behind& behind = behind_.try_emplace(name, Behind{seen_, boot_now(), {}, false}).first->second;
-    behind.is_touched = true;
-    return behind;
+    Behind fresh{.hash = LateFiles::hash_of(name), .shown = seen_, .due = boot_now()};
+    const auto [entry, is_new] = behind_.try_emplace(name, std::move(fresh));
+    if (is_new)
+        behind_list_.insert(std::ranges::lower_bound(behind_list_, name, {}, &BehindEntry::first),
+                            &*entry);
+    entry->second.is_touched = true;
+    return entry->second;
+}
+
+// Requires: the file is behind.
+void Unpacker::erase_behind(const std::string& name) {
+    behind_list_.erase(std::ranges::lower_bound(behind_list_, name, {}, &BehindEntry::first));
+    behind_.erase(name);
 }
 
 void Unpacker::take_from_backlog(const std::string& name) {

@@ -56,9 +56,10 @@ class Unpacker {
             if (is_long || !has_commits) return Queue::rest;
             return is_costly ? Queue::costly : Queue::commits;
         }
+        LateFiles::Hash hash;  // of its name
         Lsn shown;
         Instant due;
-        Instant failing_since;  // zero: it has not failed
+        Instant failing_since{};  // zero: it has not failed
         bool is_long = false;
         bool waits_for_readers = false;
         bool has_thread = false;   // the file and its FileCopy belong to a LongWork
@@ -67,6 +68,7 @@ class Unpacker {
         bool is_costly = false;    // a commit has many pages, or the file must be compared first
         OldChanges old_changes{};  // of a large file
     };
+    using BehindEntry = std::pair<const std::string, Behind>;
     struct Open {
         std::shared_ptr<FileCopy> copy;
         Instant used;
@@ -118,10 +120,13 @@ class Unpacker {
     Status list_directories(Instant until, std::vector<std::string>& names);
     bool is_doubted(const std::string& name) const;
     Behind& touch(const std::string& name);
+    void erase_behind(const std::string& name);
     void take_from_backlog(const std::string& name);
 
     // unpacker_tasks.cc
     bool may_begin(const std::string& name) const;
+    bool may_begin(const std::string& name, const Behind& behind) const;  // spares the search
+    bool has_room_for_overdue(const std::string& name) const;
     size_t free_threads() const;
     bool run(std::vector<Task> tasks, Instant until);  // false: one is overdue
     void add_long_work(std::vector<std::string> names, std::future<Worker::Then> then,
@@ -137,7 +142,8 @@ class Unpacker {
     // With `snapshot`, all the files get that state of the pack. Otherwise they get the newest one.
     void begin_long_update(std::vector<std::string> names,
                            std::shared_ptr<Pack> snapshot = nullptr);
-    Result<bool> update_at_length(FileCopy& copy, std::shared_ptr<Pack> pack, Nanos for_readers,
+    Result<bool> update_at_length(FileCopy& copy, const std::shared_ptr<Pack>& snapshot,
+                                  std::shared_ptr<Pack>& newest, Nanos for_readers,
                                   bool closes) const;
     Status compare_step();
     void compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
@@ -157,6 +163,9 @@ class Unpacker {
     std::optional<DirectoryWatch> watch_;
     std::string pattern_lines_;  // of `watch_`; thousands of them would be slow to parse each round
     std::map<std::string, Behind> behind_;
+    // The entries of `behind_`, in its order. Each round walks them five times. In the tree, each
+    // step would wait for the cache miss of the step before.
+    std::vector<const BehindEntry*> behind_list_;
     std::unordered_map<std::string, Open> open_;
     std::set<std::string> backlog_;     // to check when there is time
     std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date

@@ -74,10 +74,17 @@ std::optional<KnownFile> rename_at_rest(const Layout& layout, const Pack::Change
 // -- threads
 
 bool Unpacker::may_begin(const std::string& name) const {
-    if (long_work_.empty()) return true;
-    if (const auto behind = behind_.find(name);
-        behind != behind_.end() && behind->second.has_thread)
-        return false;
+    const auto behind = long_work_.empty() ? behind_.end() : behind_.find(name);
+    return behind == behind_.end() ? has_room_for_overdue(name) : may_begin(name, behind->second);
+}
+
+bool Unpacker::may_begin(const std::string& name, const Behind& behind) const {
+    return !behind.has_thread && has_room_for_overdue(name);
+}
+
+// Any task may become overdue, and then keeps a thread.
+bool Unpacker::has_room_for_overdue(const std::string& name) const {
+    if (long_work_.size() < kOverdueOnDiskMax) return true;
     size_t overdue = 0;
     size_t on_disk = 0;
     const Lookups::Disk disk = lookups_.disk_of(name);
@@ -243,7 +250,7 @@ void Unpacker::updated(const std::string& name, std::shared_ptr<FileCopy> copy,
         behind.is_long = true;
         behind.due = now;  // files that have waited longer get a thread first
     } else {
-        behind_.erase(name);
+        erase_behind(name);
         ledger_.set_problem(name, ok_status());
     }
     if (outcome && *outcome && !copy->is_open())
@@ -259,7 +266,8 @@ std::vector<std::string> Unpacker::batch_from(const std::string& name) {
     for (auto next = behind_.find(name); next != behind_.end() && names.size() < kDeletionsAtOnce;
          ++next) {
         const Behind& behind = next->second;
-        if (!behind.is_long || !may_begin(next->first) || behind.failing_since.ns != 0) break;
+        if (!behind.is_long || !may_begin(next->first, behind) || behind.failing_since.ns != 0)
+            break;
         const auto packed = pack_->find(next->first);
         if (!packed) failure_ = packed.error();  // for renew_pack()
         if (!packed || *packed) break;
@@ -268,14 +276,19 @@ std::vector<std::string> Unpacker::batch_from(const std::string& name) {
     return names.empty() ? std::vector{name} : names;
 }
 
-// Runs beside the rounds, so it needs its own connection to the pack. `pack` may be null. A
-// connection that has failed may have lost its transaction.
-Result<bool> Unpacker::update_at_length(FileCopy& copy, std::shared_ptr<Pack> pack,
-                                        Nanos for_readers, bool closes) const {
+// Runs beside the rounds, so it needs its own connection to the pack. Without a `snapshot`, the
+// files of one task share `newest`. A connection that has failed may have lost its transaction.
+Result<bool> Unpacker::update_at_length(FileCopy& copy, const std::shared_ptr<Pack>& snapshot,
+                                        std::shared_ptr<Pack>& newest, Nanos for_readers,
+                                        bool closes) const {
+    if (newest) newest->release_file();
     copy.write_back(UINT64_MAX);
     if (interrupted_.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
-    if (!pack || pack->failed()) {
-        pack = TANIST_TRY(Pack::open_to_read(api_, layout_.db));
+    Pack* pack = snapshot.get();
+    if (pack == nullptr || pack->failed()) {
+        if (!newest || newest->failed()) newest = TANIST_TRY(Pack::open(api_, layout_.db));
+        pack = newest.get();
+        TANIST_TRY(pack->begin_read());
         pack->keep_file(copy.name());
     }
     pack->interrupt_at(interrupted_);
@@ -289,9 +302,10 @@ void Unpacker::begin_long_update(std::vector<std::string> names, std::shared_ptr
                                    for_readers = for_readers_,
                                    closes = open_.size() > open_max_]() -> Worker::Then {
         std::vector<Result<bool>> done;
+        std::shared_ptr<Pack> newest;
         const Instant end = boot_now() + kUnpackLongest;
         for (const auto& copy : copies) {
-            done.push_back(update_at_length(*copy, snapshot, for_readers, closes));
+            done.push_back(update_at_length(*copy, snapshot, newest, for_readers, closes));
             // A new database may need one of these names.
             if (!snapshot && boot_now() >= end) break;
         }
