@@ -63,7 +63,7 @@ struct ServiceWords {
 Result<ServiceWords> read_service_words(const Layout& layout);
 Status keep_service_settings(const Layout& layout, const Settings& service, bool has_config);
 // True if the last service had this replica from its --config, environment or options.
-bool is_replica_of_service(const Layout& layout, const std::string& endpoint);
+Result<bool> is_replica_of_service(const Layout& layout, const std::string& endpoint);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
 // there are none, removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);

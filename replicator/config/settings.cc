@@ -161,6 +161,12 @@ Result<uint16_t> parse_priority(const std::string& text) {
 }
 
 // Some values read as a switch or as another machine, and would name a directory on this one.
+Status set_replicas(Settings& settings, const std::string& text) {
+    settings.replicas = TANIST_TRY(parse_endpoints<check_endpoint>(text));
+    settings.are_replicas_of_file = false;
+    return ok_status();
+}
+
 Status set_archive(Settings& settings, const std::string& text) {
     const std::array words{"none", "no", "false", "disabled", "on", "yes", "true"};
     const bool names_host = text.find(':') < text.find('/') && text.find(":/") == std::string::npos;
@@ -203,7 +209,7 @@ Status set_failover(Settings& settings, const std::string& text) {
 
 const Row kRows[] = {
     {"replicas", Role::primary, true, "Endpoints of replicas; they join those of `tanist members`.",
-     "[]", store<parse_endpoints<check_endpoint>, &Settings::replicas>},
+     "[]", set_replicas},
     {"ship", Role::primary, false,
      "Where the ship engine runs: \"daemon\" (tanistd, started when none runs), \"thread\" "
      "(inside\n"
@@ -448,6 +454,7 @@ Result<Settings> read_settings(const std::string& toml_path, Role role) {
         settings.file_hash ^=
             static_cast<uint32_t>(hash64(view_of(entry.key + "=" + plain_text(entry.value))));
     }
+    settings.are_replicas_of_file = true;
     settings.in_file = std::make_shared<Settings>(settings);
     return settings;
 }

@@ -73,6 +73,7 @@ class LogCipher;
 
 struct Settings {
     std::vector<std::string> replicas;  // endpoints, in addition to the members file
+    bool are_replicas_of_file = false;  // nothing has replaced the `replicas` of tanist.toml
     ShipHost ship = ShipHost::automatic;
     std::vector<std::string> listen;  // endpoints that tanistd binds
     std::string advertise;            // the endpoint for other nodes; "": the first of `listen`

@@ -236,6 +236,15 @@ Error comes_back(const std::string& endpoint) {
                    "restart the primary's daemon, and repeat this if it is still listed");
 }
 
+// Neither this process nor an application's engine has the options of the service.
+Status check_stays_away(const Layout& layout, const std::string& endpoint) {
+    if (TANIST_TRY(is_replica_of_service(layout, endpoint))) return comes_back(endpoint);
+    if (TANIST_TRY(is_ship_lock_held(layout.ship_lock()))) return ok_status();
+    const Settings file = TANIST_TRY(read_settings(layout.settings()));
+    if (std::ranges::count(file.replicas, endpoint) != 0) return comes_back(endpoint);
+    return ok_status();
+}
+
 Status apply_command(const Layout& layout, const OperatorCommand& command, MemberList& list,
                      const NodeKey& self) {
     if (command.kind == OperatorCommand::Kind::members_add) {
@@ -272,13 +281,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return refused(command.node + " is this primary; hand over first: tanist switchover " +
                        layout.argument() + " --to MEMBER");
     }
-    // Neither this process nor an application's engine has the options of the service.
-    if (member->plain && !command.force && is_replica_of_service(layout, member->endpoint))
-        return comes_back(member->endpoint);
-    const Result<Settings> file = read_settings(layout.settings());
-    if (member->plain && !command.force && !TANIST_TRY(is_ship_lock_held(layout.ship_lock())) &&
-        file && std::ranges::count(file->replicas, member->endpoint) != 0)
-        return comes_back(member->endpoint);
+    if (member->plain && !command.force) TANIST_TRY(check_stays_away(layout, member->endpoint));
     const Member removed = *member;
     std::erase(list.nodes, removed);
     if (command.force) return ok_status();

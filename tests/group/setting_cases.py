@@ -273,3 +273,20 @@ def a_replica_of_an_option_is_not_reported_as_removed_while_the_service_is_stopp
     name_replica_by_option(lab), lab.stop('a')
     assert 'setting `replicas`' in str(lab.tanist('members', 'remove', A, lab.endpoint('b')))
     lab.must('members', 'remove', A, lab.endpoint('b'), '--force')
+
+
+@case
+def a_replica_of_an_option_is_not_reported_as_removed_if_the_file_had_named_it_too(lab):
+    name_replica_by_option(lab), lab.stop('a'), (b := lab.endpoint('b'))
+    (file := pathlib.Path(A + '-tanist/tanist.toml')).write_text(f'replicas = ["{b}"]\n')
+    lab.serve('a', '--db', A, '--replicas', b), lab.stop('a'), file.write_text('# none\n')
+    assert 'setting `replicas`' in str(lab.tanist('members', 'remove', A, b))
+    file.write_text(f'replicas = ["{b}"]\n'), lab.serve('a', '--db', A), lab.stop('a'), file.write_text('# none\n')
+    lab.must('members', 'remove', A, b)
+
+
+@case
+def a_replica_is_not_reported_as_removed_while_its_settings_cannot_be_read(lab):
+    name_replica_by_option(lab), lab.stop('a'), os.symlink('0 open:*-tanist/service', 'fails')
+    with lab.failing_disk(CALL_FAILS='fails'):
+        assert '-tanist/service' in str(lab.tanist('members', 'remove', A, lab.endpoint('b')).get('error'))
