@@ -53,6 +53,17 @@ def a_stopped_primary_still_says_that_its_archive_command_failed(lab):
     assert 'archiv' in lab.must('status', A)['notice'], status_text(lab, A)
 
 
+@case
+def a_clean_stop_keeps_the_notice_of_a_failing_archive_command(lab):
+    options = '--log-segment-bytes', '1MiB', '--archive-command', f'test -e {lab.folder}/works -a -e %p'
+    create(A), lab.must('init', A), start(lab, 'a', *options)
+    lab.program(A, 'INSERT INTO ballast VALUES(randomblob(600000));' * 5)
+    eventually(lambda: 'archiving fails' in lab.problems(A)), lab.stop('a')
+    assert 'archive_command failed' in lab.must('status', A)['notice']
+    open('works', 'w').close(), start(lab, 'a', *options), eventually(lambda: lab.must('status', A)['archive']['segments']), lab.stop('a')
+    assert 'archive_command' not in lab.must('status', A)['notice']
+
+
 def c_confirms_and_b_takes_over(lab):
     """Of the replicas, only c has the confirmed commit 2. It has not met the new primary."""
     lab.own_machine('c'), create(A, 1), lab.cluster('abc'), lab.kill('b'), insert(lab.waiting(A), 2)

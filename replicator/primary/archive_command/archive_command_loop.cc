@@ -65,7 +65,9 @@ void ArchiveCommandLoop::stop() {
     stop_.signal();
     wake_.signal();
     if (thread_.joinable()) thread_.join();
-    control_.set_archive(ArchiveKind::command, {});
+    // Without an engine, only this report tells the status that files are missing.
+    const std::optional<ArchiveReport> last = control_.archive(ArchiveKind::command);
+    if (last && last->failing.empty()) control_.set_archive(ArchiveKind::command, {});
 }
 
 void ArchiveCommandLoop::run() {
