@@ -50,14 +50,17 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
     Json json = success();
     json["already"] = already;
     json["applied"] = at->value;
-    if (held && site.layout.is_group() && site.control->group.pending.load() != 0) {
-        json["warning"] =
+    std::string warning;
+    if (const auto last = peek_intent(site.layout.intent()); last && last->is_open())
+        warning = "the next start completes a commit that has failed; copy your data first";
+    if (site.layout.is_group() && site.control->group.pending.load() != 0) {
+        if (!warning.empty()) warning += "; also, ";
+        warning +=
             "some databases lack commits that the pack has, and still get those; see: tanist "
             "status " +
             site.layout.argument();
     }
-    if (const auto last = peek_intent(site.layout.intent()); held && last && last->is_open())
-        json["warning"] = "the next start completes a commit that has failed; copy your data first";
+    if (held && !warning.empty()) json["warning"] = warning;
     return json;
 }
 

@@ -136,15 +136,23 @@ void ReplicaShared::refresh_differs() {
 Status ReplicaShared::set_held(bool ordered) {
     const std::lock_guard lock(keeping_hold_);
     Status kept = keep_held(layout, ordered);
-    hold_is_unwritten_ = !kept;
     if (kept || ordered) held.store(ordered);
+    note_hold_write(kept);
     return kept;
 }
 
 void ReplicaShared::complete_hold() {
     if (!hold_is_unwritten_) return;
     const std::lock_guard lock(keeping_hold_);
-    hold_is_unwritten_ = hold_is_unwritten_ && !keep_held(layout, held.load());
+    if (hold_is_unwritten_) note_hold_write(keep_held(layout, held.load()));
+}
+
+void ReplicaShared::note_hold_write(const Status& kept) {
+    hold_is_unwritten_ = !kept;
+    control.set_notice(Topic::hold, kept || !held.load()
+                                        ? ""
+                                        : "the hold is not stored yet, so a restart may end it: " +
+                                              kept.error().message);
 }
 
 }  // namespace tanist

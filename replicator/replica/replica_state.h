@@ -114,6 +114,8 @@ struct ReplicaShared {
     std::unique_ptr<Archiver> archiver;  // null: no archive; set with the log
 
   private:
+    void note_hold_write(const Status& kept);  // Requires: keeping_hold_.
+
     mutable std::mutex exchanging_;  // guards the pointer `log` against other threads
     std::mutex keeping_differs_;     // guards the writes of Layout::differs() and of the next field
     std::atomic<bool> differs_is_unwritten_{false};

@@ -172,3 +172,23 @@ def a_hold_that_is_not_stored_outlasts_a_failover(lab):
     db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 3), lab.kill('a'), lab.start('b'), lab.fail_over('a', 'b')
     insert(lab.waiting('b/x.db'), 4)
     assert lab.must('status', 'c')['late']['held'] and values('c/x.db') == [1]
+
+
+@case
+def the_status_says_that_a_hold_is_not_stored_until_it_is(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        create('a/x.db', 1), lab.cluster()
+    os.symlink('0 open:*/b/.group-tanist/hold*', 'fails'), lab.tanist('hold', 'b')
+    assert 'hold is not stored' in lab.must('status', 'b')['notice']
+    os.remove('fails'), eventually(lambda: 'hold is not stored' not in lab.must('status', 'b')['notice'])
+    assert os.path.exists('b/.group-tanist/hold')
+
+
+@case
+def a_hold_warns_of_both_a_failed_commit_and_pending_files(lab):
+    create('a/x.db', 1), create('a/y.db', 1), lab.cluster()
+    with lab.write_lock('b/y.db'):
+        insert(lab.waiting('a/y.db'), 2), eventually(lambda: lab.databases('b')['pending']), lab.must('hold', 'b')
+        lab.waiting('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(40000))')
+        with failed_commit(lab, 'b') as answer:
+            assert 'completes a commit' in answer['warning'] and 'still get those' in answer['warning'], answer
