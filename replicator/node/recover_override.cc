@@ -24,6 +24,11 @@ Status Handover::begin_recovery(PendingCommand& begun) {
     const std::vector<PolledStatus> answers = survey(elections_.other_members(), end, plan);
     if (const Status asked = check_asked(answers); !asked) impossible = asked.error().message;
     for (const PolledStatus& answer : answers) {
+        if (answer.is_incomplete) {
+            impossible = answer.endpoint +
+                         " runs, and cannot read its state, so it may lead or have more of the "
+                         "history; repair it, or stop it";
+        }
         if (!answer.reached) continue;
         word.seen = std::max({word.seen, answer.epoch, answer.elected});
         if (answer.leads) {

@@ -217,3 +217,25 @@ def a_failed_call_hides_no_problem_of_a_group(lab):
 @case
 def a_failed_call_hides_no_difference_from_the_doctor(lab):
     damage_primary(lab), lab.tanist('verify', A), doctor_stays_unclean(lab, A, 'open:*/control')
+
+
+@case
+def a_member_that_cannot_read_its_state_lets_no_recovery_pass(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        a, b, c = elect(lab, 'abc', 'durable:1')
+        lab.kill(c, b, a), os.remove(c + '/.group-tanist/ballot'), lab.start(b)
+    lab.start(c), eventually(lambda: (lab.must('status', c)['failover'] or {}).get('lost_ballot'))
+    for file in 'control', 'node':
+        os.symlink(f'0 open:*/{b}/*/{file}', 'fails'), (answer := lab.tanist('recover', c, '--accept-suspect', '--yes')), os.remove('fails')
+        assert 'cannot read its state' in str(answer.get('error')), answer
+
+
+@case
+def the_way_on_passes_no_member_that_cannot_read_its_state(lab):
+    with lab.failing_disk(CALL_FAILS='fails'):
+        three_nodes(lab), lab.kill('b'), insert(lab.waiting(A), 1), lab.kill('a'), start(lab, 'b')
+    way, ways = lambda: lab.must('status', B)['way_on'] or {}, []
+    eventually(lambda: 'c/x.db' in way().get('command', ''))
+    for file in 'control', 'node':
+        os.symlink('0 open:*/c/*/' + file, 'fails'), ways.append(way()), os.remove('fails')
+    assert all('cannot read its state' in one['why'] and 'doctor' in one['command'] for one in ways), ways

@@ -13,6 +13,9 @@ bool has_handed_over(const Asked& node) {
     return node.is_last_primary && !node.said.votes && node.said.role == "replica";
 }
 
+// An incomplete answer has no lease, so it looks open even if the voters have closed it.
+bool takes_writes(const PolledStatus& said) { return said.open && !said.is_incomplete; }
+
 }  // namespace
 
 Json way(const std::string& why, const Asked& on, const std::string& verb,
@@ -20,6 +23,17 @@ Json way(const std::string& why, const Asked& on, const std::string& verb,
     return {{"why", why},
             {"on", on.name},
             {"command", "tanist " + verb + " " + shell_word(on.said.database) + rest}};
+}
+
+Json way_to_unreadable(const std::vector<Member>& members,
+                       const std::vector<PolledStatus>& answers) {
+    const auto found = std::ranges::find_if(answers, &PolledStatus::is_incomplete);
+    if (found == answers.end() || std::ranges::any_of(answers, takes_writes)) return {};
+    const std::string& name = members[static_cast<size_t>(found - answers.begin())].name;
+    return way(name +
+                   " runs, and cannot read its state, so it may lead or have more of the history; "
+                   "repair it, or stop it",
+               {name, true, *found}, "doctor", "");
 }
 
 bool knows_members(const Asked& node, const std::vector<Asked>& answering) {

@@ -20,6 +20,10 @@ struct Asked {
 
 // One way on: why, on which node, and the command. `rest` must be quoted for a shell already.
 Json way(const std::string& why, const Asked& on, const std::string& verb, const std::string& rest);
+// A member that cannot read its state may lead, or have the longest log. Null: there is none, or
+// another member takes writes. Requires: one answer for each member.
+Json way_to_unreadable(const std::vector<Member>& members,
+                       const std::vector<PolledStatus>& answers);
 // True unless another node knows a later membership change. A manual promotion checks the same.
 bool knows_members(const Asked& node, const std::vector<Asked>& answering);
 // The node to promote. The order is total, so every node chooses the same one. Requires: not empty.

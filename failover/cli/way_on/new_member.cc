@@ -35,6 +35,7 @@ Json way_of_new_member(const Layout& layout, const MemberList& keys, const Asked
     std::vector<Member> members = keys.others({});
     std::erase_if(members, [&](const Member& member) { return member.name == self.name; });
     const auto answers = poll_status(layout, Settings{}, members, kPollPatience);
+    if (Json repair = way_to_unreadable(members, answers); repair.is_object()) return repair;
     if (!check_asked(answers) || std::ranges::any_of(answers, &PolledStatus::open)) return {};
     std::vector<std::string> missing;
     std::vector<Asked> without_vote = {self};

@@ -363,6 +363,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     std::vector<PolledStatus> answers = poll_status(layout, Settings{}, members, kPollPatience);
     if (const Status asked = check_asked(answers); !asked)
         return way(asked.error().message, self, "doctor", "");
+    if (Json repair = way_to_unreadable(members, answers); repair.is_object()) return repair;
     const std::string listens = text(status, "endpoint");
     const bool is_copy =
         self.said.sessions.empty() && std::ranges::any_of(answers, [&](const PolledStatus& other) {
