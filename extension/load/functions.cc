@@ -4,6 +4,7 @@
 #include <new>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "extension/database_file.h"
@@ -177,10 +178,13 @@ int table_close(sqlite3_vtab_cursor* base) noexcept {
 int table_filter(sqlite3_vtab_cursor* base, int, const char*, int, sqlite3_value**) noexcept {
     try {
         Json& rows = cursor_of(base)->rows = Json();
-        with_database(reinterpret_cast<Table*>(base->pVtab)->db, "main",
-                      [&](const DatabaseFile& file) { rows = at(status_of(file), "replicas"); });
         cursor_of(base)->at = 0;
-        return SQLITE_OK;
+        sqlite3* db = reinterpret_cast<Table*>(base->pVtab)->db;
+        const auto read = [&](const DatabaseFile& file) { rows = at(status_of(file), "replicas"); };
+        if (with_database(db, "main", read)) return SQLITE_OK;
+        sqlite3_free(std::exchange(base->pVtab->zErrMsg,
+                                   sqlite3_mprintf("%s", why_not_ours(db).message.c_str())));
+        return SQLITE_ERROR;
     } catch (...) {
         return SQLITE_NOMEM;
     }

@@ -241,3 +241,13 @@ def a_wait_fails_beside_an_old_snapshot_of_a_replaced_attached_database(lab):
     [os.remove(path) for path in glob.glob('a/y.db*')], eventually(lambda: not os.path.exists('b/y.db'))
     create('a/y.db', 2), shows('b/y.db', 2), (at := ask(lab.connect('a/y.db'), 'position()'))
     assert failure(reader, f"SELECT tanist_wait('{at}')")
+
+
+@case
+def the_table_of_replicas_fails_if_the_main_database_is_not_replicated(lab):
+    create('a/x.db'), create('plain.db'), lab.cluster(), (db := lab.connect('plain.db'))
+    assert 'is not replicated' in str(complaint(db, 'SELECT * FROM tanist_replicas'))
+    db.execute("ATTACH 'a/x.db' AS other")
+    assert 'for an attached one' in str(complaint(db, 'SELECT * FROM tanist_replicas'))
+    assert 'b.sock' in db.execute('PRAGMA other.tanist_status').fetchone()[0]
+    assert len(lab.connect('a/x.db').execute('SELECT * FROM tanist_replicas').fetchall()) == 1
