@@ -362,3 +362,16 @@ def files_that_wait_for_the_link_are_counted_and_cost_the_packer_nothing(lab):
         arrive(paths[:1000]), (few := cost_of_a_turn(lab)), arrive(paths[1000:])
         eventually(lambda: lab.databases('a')['pending'] > 6000)
         assert cost_of_a_turn(lab) < 3 * few
+
+
+@case
+def a_crowd_that_has_lost_its_wals_is_saved_and_keeps_no_job_open(lab):
+    lab.mount('a', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs'), (paths := crowd('a', 500)), create('a/x.db'), lab.cluster()
+    dbs = [stock(path).thing.executescript('INSERT INTO t VALUES(1)') for path in paths]
+    [shows('b' + path[1:], 1) for path in paths], lab.stop('a')
+    [os.remove(path + end) for path in paths for end in ('-wal', '-shm')], lab.start('a')
+    saved = lambda: len(glob.glob('a/.group-tanist/diverged/files/*.db'))
+    eventually(lambda: saved() > 20), (descriptors := len(lab.open_files('a')))
+    run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2000000)); INSERT INTO t VALUES(7)'), shows('b/x.db', 7)
+    eventually(lambda: saved() == 500), lab.streams('a')
+    assert descriptors < 100 and lab.saved('a') == [[1]] * len(dbs)

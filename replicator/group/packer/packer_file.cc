@@ -31,10 +31,10 @@ constexpr size_t kLongJobsMax = 32, kLongJobsForCommits = 48, kLongJobsForAwaite
 constexpr const char* kOnlyPackHasIt =
     "; `tanist backup` of the group gives its last state, and a removal deletes it on every node";
 
-// Runs beside the rounds, so it sees only their commits. Returns the tag of the saved state; 0:
-// the pack's commits lack the state `tag` under this name.
+// Has its own connection, so it sees only the commits of earlier rounds. Returns the tag of the
+// saved state; 0: the pack's commits lack the state `tag` under this name.
 Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::string& name,
-                     int64_t tag, const std::string& path) {
+                     int64_t tag) {
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     const std::optional<PackedFile> packed = TANIST_TRY(pack->find(name));
     if (!packed || packed->tag != tag) return int64_t{0};
@@ -42,6 +42,7 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
     const uint64_t bytes = uint64_t{packed->pages} * packed->page_bytes;
     const uint64_t needed = bytes + std::min(bytes, kSpareBytesMax);
     TANIST_TRY(check_room(name + " has lost commits; saving them", needed, layout.directory));
+    const std::string path = TANIST_TRY(dated_path(layout.diverged_files(), name));
     pack->keep_file(name);
     TANIST_TRY(extract(*pack, *packed, {.path = path, .synced = true}));
     return tag;
@@ -274,14 +275,16 @@ void Packer::record_losses() {
 
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
 // So a damaged file's job waits until the packed state is saved. False: it must wait.
+// A small file gets no thread. Thousands may wait for one, and each would keep its job meanwhile.
 Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     const PackedFile& packed = work.job->file();
+    const bool is_small = !work.job->is_long() &&
+                          uint64_t{packed.pages} * packed.page_bytes <= limits::kLargeFileBytes;
     if (!work.saving.valid()) {
         if (!unsaved_tags_.contains(std::to_string(packed.tag))) return true;
-        if (!take_thread(work)) return false;
-        const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
-        work.saving = run_in_background(
-            [this, name, tag = packed.tag, path] { return save(api_, layout_, name, tag, path); });
+        if (!is_small && !take_thread(work)) return false;
+        const auto copy = [this, name, tag = packed.tag] { return save(api_, layout_, name, tag); };
+        work.saving = is_small ? std::async(std::launch::deferred, copy) : run_in_background(copy);
         if (!work.saving.valid()) return needs_thread(name);
     }
     if (is_running(work.saving)) return false;

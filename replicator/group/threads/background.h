@@ -37,7 +37,7 @@ void destroy_in_background(T thing) {
 
 template <class T>
 bool is_running(const std::future<T>& work) {
-    return work.valid() && work.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+    return work.valid() && work.wait_for(std::chrono::seconds(0)) == std::future_status::timeout;
 }
 
 }  // namespace tanist
