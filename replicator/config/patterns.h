@@ -32,6 +32,7 @@ inline bool lies_in(const std::string& directory, const std::string& name) {  //
 using NameSet = std::set<std::string>;
 std::string say_names(const NameSet& names);  // the first ten, and how many more
 Result<NameSet> read_names(const std::string& path);
+Result<bool> is_among_names(const std::string& path, const std::string& name);  // builds no set
 // For a set whose loss would lose commits. corrupt: the file is empty, zeroed or cut in a line.
 Result<NameSet> read_whole_names(const std::string& path, const std::string& remedy);
 Result<NameSet> read_behind(const Layout& group);  // Layout::behind(), for a primary; as above
@@ -60,6 +61,7 @@ class Patterns {
 
     std::string lines() const;
     bool match(const std::string& name) const;
+    NameSet names_with(const std::string& base_name) const;      // that match, in any directory
     std::string first_missing_in(const Patterns& others) const;  // "": they cover all of these
     // The patterns that match none of the names, except the default ones.
     std::vector<std::string> unused_by(const std::vector<std::string>& names) const;

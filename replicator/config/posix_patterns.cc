@@ -214,6 +214,13 @@ bool names_several_files(const std::string& path) {
            (base_name(path).find_first_of("*?[") != std::string::npos && !path_exists(path));
 }
 
+bool has_line(const Bytes& list, const std::string& name) {
+    const std::string line = "\n" + name + "\n";
+    return as_text(list).starts_with(line.substr(1)) ||
+           (!list.empty() &&
+            ::memmem(list.data(), list.size(), line.data(), line.size()) != nullptr);
+}
+
 }  // namespace
 
 // Each commit of the group asks this while any file is behind, so it builds no set of names.
@@ -226,10 +233,7 @@ bool follows_pack(const Layout& group, const std::string& name, FileStat* lacked
     if (lacked_in && *lacked_in == *file) return false;
     const Result<Bytes> list = read_file(group.behind(), kNamesBytesMax);
     if (!list) return list.error().code != Errc::not_found;
-    const std::string line = "\n" + name + "\n";
-    if (!has_whole_lines(*list) || as_text(*list).starts_with(line.substr(1)) ||
-        ::memmem(list->data(), list->size(), line.data(), line.size()) != nullptr)
-        return true;
+    if (!has_whole_lines(*list) || has_line(*list, name)) return true;
     // The next list may reuse the inode. Only a later time of change then tells it from this one.
     if (lacked_in && file->changed_ns < clock_ns - kSettledNs) *lacked_in = *file;
     return false;
@@ -251,6 +255,10 @@ Result<NameSet> read_names(const std::string& path) {
     const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
     const std::vector<std::string> lines = split_lines({text.begin(), text.end()});
     return NameSet(lines.begin(), lines.end());
+}
+
+Result<bool> is_among_names(const std::string& path, const std::string& name) {
+    return has_line(TANIST_TRY(read_if_there(path, kNamesBytesMax)), name);
 }
 
 Result<NameSet> read_behind(const Layout& group) {
@@ -373,6 +381,15 @@ std::string Patterns::lines() const {
 bool Patterns::match(const std::string& name) const {
     return !is_beside_database(name) &&
            std::ranges::any_of(patterns_, [&](const auto& one) { return fits(one, name); });
+}
+
+NameSet Patterns::names_with(const std::string& base_name) const {
+    NameSet names;
+    for (const std::string& one : patterns_) {
+        if (fits(one, directory_part(one) + base_name))
+            names.insert(directory_part(one) + base_name);
+    }
+    return is_beside_database(base_name) ? NameSet() : names;
 }
 
 std::vector<std::string> Patterns::unused_by(const std::vector<std::string>& names) const {

@@ -126,8 +126,8 @@ Result<bool> is_taken_back(const Layout& layout, Pack& pack, const PackedFile& p
                            const KnownFile& known) {
     const int64_t tag = known.tag | 1;  // see tag_of_earlier_boot()
     if (known.change == 0 || !TANIST_TRY(pack.has_dropped(packed, tag, known.change))) return false;
-    const Result<NameSet> saved = read_names(layout.saved_tags());
-    return !saved || !saved->contains(std::to_string(tag));
+    const Result<bool> is_saved = is_among_names(layout.saved_tags(), std::to_string(tag));
+    return !is_saved || !*is_saved;
 }
 
 bool is_same_page(uint32_t pgno, const Bytes& one, const Bytes& other) {
