@@ -14,6 +14,9 @@
 namespace tanist {
 namespace {
 
+// Thousands of directories may each have a database of one base name.
+using IdsByName = std::map<std::string, std::set<FileId>>;
+
 // A stock connection opens the WAL shortly before it maps the wal-index.
 constexpr Nanos kOpeningTakes = 100ms;
 constexpr Nanos kCloseTakes = 10s;  // a stop waits meanwhile
@@ -147,7 +150,7 @@ Instant start_of_process(const std::string& process) {
 
 // A connection opens the WAL at its first read. Names are compared first, as in owner_of_wal().
 Result<bool> is_wal_user(const std::string& process, const std::string& control,
-                         const PathsByName& paths) {
+                         const PathsByName& paths, IdsByName& ids_by_name) {
     const Result<std::vector<std::string>> descriptors = list_directory(process + "/fd");
     if (!descriptors && may_be_transient(descriptors.error())) return descriptors.error();
     if (!descriptors) return false;  // the process has ended or cannot be inspected
@@ -163,9 +166,14 @@ Result<bool> is_wal_user(const std::string& process, const std::string& control,
     }
     for (const auto& [target, descriptor] : by_target) {
         if (!by_target.contains(target + "-wal")) continue;
-        for (const std::string& db : paths(base_name(target))) {
-            if (is_file(descriptor, db) && is_open_for_writing(process, descriptor)) return true;
+        const auto [ids, is_new] = ids_by_name.try_emplace(base_name(target));
+        for (const std::string& db : is_new ? paths(ids->first) : std::vector<std::string>()) {
+            if (const std::optional<FileId> id = id_of(db)) ids->second.insert(*id);
         }
+        if (ids->second.empty()) continue;
+        const std::optional<FileId> id = id_of(process + "/fd/" + descriptor);
+        if (id && ids->second.contains(*id) && is_open_for_writing(process, descriptor))
+            return true;
     }
     return false;
 }
@@ -177,8 +185,9 @@ Result<std::vector<WalUser>> find_wal_users(const std::string& control, const Pa
     if (processes.empty()) return Error{Errc::io, "cannot list /proc"};
     const std::string self = "/proc/" + std::to_string(::getpid());
     std::vector<WalUser> users;
+    IdsByName ids_by_name;
     for (const std::string& process : processes) {
-        if (process != self && TANIST_TRY(is_wal_user(process, control, paths)))
+        if (process != self && TANIST_TRY(is_wal_user(process, control, paths, ids_by_name)))
             users.push_back({name_of_process(process), start_of_process(process)});
     }
     return users;

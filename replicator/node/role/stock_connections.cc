@@ -27,9 +27,8 @@ Result<std::vector<WalUser>> find_stock_users(const Layout& layout) {
     const Patterns patterns = TANIST_TRY(Patterns::read(layout));
     return find_wal_users(layout.control(), [&](const std::string& name) {
         std::vector<std::string> paths;
-        for (const std::string& directory : patterns.directories()) {
-            if (patterns.match(directory + name)) paths.push_back(layout.path_of(directory + name));
-        }
+        for (const std::string& one : patterns.names_with(name))
+            paths.push_back(layout.path_of(one));
         return paths;
     });
 }
