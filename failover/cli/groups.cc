@@ -263,15 +263,21 @@ Result<Json> read_saved_databases(const Options& options) {
     const Layout layout(options.target);
     const std::vector<std::string> paths = TANIST_TRY(select_saved(options));
     const Result<Patterns> patterns = Patterns::read(layout);
+    std::multimap<std::string, std::string> directories;  // as in the name of a copy
+    for (const std::string& directory : patterns ? patterns->directories() : NameSet())
+        directories.emplace(flat_name(directory), directory);
     Json list = Json::array();
     for (const std::string& path : paths) {
         const std::string file = base_name(path);
         const std::string flat = file.substr(file.find('-') + 1);
         // A directory may have a % of its own, which only the group's patterns can tell.
         std::string name = name_of_copy(path);
-        for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {
-            const std::string inside = std::string(flat).replace(0, directory.size(), directory);
-            if (is_copy_of(path, inside)) name = inside;
+        for (size_t length = 0; length < flat.size(); ++length) {
+            for (auto [one, end] = directories.equal_range(flat.substr(0, length)); one != end;
+                 ++one) {
+                const std::string inside = one->second + flat.substr(length);
+                if (is_copy_of(path, inside)) name = inside;
+            }
         }
         const int64_t saved_ns = std::atoll(file.c_str());
         const Result<FileStat> saved = stat_path(path);

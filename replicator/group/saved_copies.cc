@@ -40,11 +40,6 @@ bool is_younger_than(const std::string& dated_name, Nanos keep) {
            std::chrono::abs(Nanos(unstepped_unix_ns() - made_ns)) < keep;
 }
 
-std::string flat_name(std::string name) {
-    std::ranges::replace(name, '/', '%');
-    return name;
-}
-
 // The length of the directory tells s/x.db from s%x.db. Escapes could make the name too long.
 std::string undated_name(const std::string& name) {
     if (name.find_first_of("/%") == std::string::npos) return "-" + name;
@@ -100,6 +95,11 @@ Status empty_in_place(File& file) {
 }
 
 }  // namespace
+
+std::string flat_name(std::string name) {
+    std::ranges::replace(name, '/', '%');
+    return name;
+}
 
 bool move_from_idle_writers(const std::string& from, const std::string& to) {
     Result<File> file = File::open_unchecked(from, File::Mode::write);

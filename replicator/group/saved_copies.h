@@ -27,6 +27,7 @@ void report_former_file(const Layout& layout,
 
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
 Result<std::string> dated_path(const std::string& folder, const std::string& name);
+std::string flat_name(std::string name);  // as in such a path: % for each slash
 bool is_copy_of(const std::string& path, const std::string& name);  // for such a path
 // The name in such a path. Of an earlier version's copy, it has % for each slash.
 std::string name_of_copy(const std::string& path);

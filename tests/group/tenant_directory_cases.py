@@ -64,3 +64,16 @@ def a_replica_lists_no_other_directory_again_for_one_in_trouble(lab):
     os.remove('b/t/0'), shows('b/t/0/x.db', 1)
     eventually(lambda: not lab.databases('b')['problems'] or os.path.islink('fails.seen'))
     assert not os.path.islink('fails.seen')
+
+
+@case
+def the_list_of_copies_costs_little_more_with_a_directory_for_each(lab):
+    def cost():
+        before = sum(os.times()[2:4])
+        assert {one['name'] for one in lab.must('diverged', 'list', 'a')['diverged']} == {f't/{n}/x.db' for n in range(1500)}
+        return sum(os.times()[2:4]) - before
+    tenants(lab, 1500), os.makedirs(folder := 'a/.group-tanist/diverged/files')
+    [shutil.copy('model', f'{folder}/{10**18 + n}.{len(f"t/{n}/")}-t%{n}%x.db') for n in range(1500)]
+    with_directories = min(cost() for _ in range(3))
+    pathlib.Path('a/.group-tanist/patterns').write_text('*.db\n')
+    assert with_directories < 4 * cost() + 0.05
