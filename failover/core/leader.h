@@ -137,6 +137,7 @@ class Leader : NodePart {
     void maybe_open();
     void set_gate();
     void begin_storing(Policy next, Change change);
+    std::vector<NodeKey> asked_to_store() const;
     void send_policy();
     bool has_stored_announcement() const;
     uint8_t reachable_k() const;

@@ -31,14 +31,24 @@ void Leader::begin_storing(Policy next, Change change) {
     send_policy();
 }
 
+// The voters that get next_ now. A pause goes to the others only after this node has stored it.
+// If that write fails, this node's role ends, and paused voters would elect no successor.
+std::vector<NodeKey> Leader::asked_to_store() const {
+    const auto has = [&](const NodeKey& one) { return std::ranges::count(storing_at_, one) != 0; };
+    if (changes_pause() && next_.paused && !has(self())) return {self()};
+    std::vector<NodeKey> voters = config_.voters();
+    std::erase_if(voters, has);
+    return voters;
+}
+
 // A voter that has missed the end of a pause would refuse every election. So the stored policy is
 // sent until each voter has it. An authority's pause counts only if it is newer than the node's.
 void Leader::send_policy() {
     if (now_ < resend_ || next_.id == PolicyId{}) return;
     resend_ = now_ + timing_.heartbeat;
-    for (const NodeKey& voter : config_.voters()) {
+    for (const NodeKey& voter : asked_to_store()) {
         if (change_ == Change::none && is_authority(voter)) continue;
-        if (std::ranges::count(storing_at_, voter) == 0) send(voter, PolicyStore{epoch(), next_});
+        send(voter, PolicyStore{epoch(), next_});
     }
 }
 
@@ -47,6 +57,10 @@ void Leader::on_policy_stored(const NodeKey& from, const PolicyStored& stored) {
     if (std::ranges::count(storing_at_, from) != 0) return;
     storing_at_.push_back(from);
     const bool expected = change_ == Change::storing_weaker || change_ == Change::storing;
+    if (from == self() && changes_pause() && next_.paused) {
+        resend_ = now_;
+        send_policy();
+    }
     if (!expected || !is_majority(config_, storing_at_)) return;
     policy_ = stored_ = next_;
     change_ = Change::none;
@@ -58,9 +72,7 @@ void Leader::on_policy_stored(const NodeKey& from, const PolicyStored& stored) {
 std::vector<NodeKey> Leader::not_storing() const {
     const bool waits = change_ == Change::storing_weaker || change_ == Change::storing;
     if (!active() || !waits || now_ < storing_since_ + timing_.lease) return {};
-    std::vector<NodeKey> voters = config_.voters();
-    std::erase_if(voters, [&](const NodeKey& one) { return std::ranges::count(storing_at_, one); });
-    return voters;
+    return asked_to_store();
 }
 
 // The largest k that the replicas would meet in a moment. While degraded, commits run ahead of the

@@ -160,7 +160,7 @@ void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask) {
         // A pre-vote keeps nothing on disk and signs nothing. It waits for earlier writes, because
         // a voter whose disk hangs would not give the vote.
         encourage(ask);
-        reply(promised_serial_, from,
+        reply(std::max(promised_serial_, policy_serial_), from,
               PreGrant{ask.terms.epoch, ask.terms.nonce, counts_as_data(), hard_state_.policy,
                        hard_state_.promised});
     } else {
@@ -307,6 +307,13 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     on_leader_heard(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
     if (is_witness()) keep_watermark(renew);
+    // A leader inherits each pause that a majority has stored. Any other pause of an earlier epoch
+    // would prevent the next election, although the leader's status shows none.
+    Policy& policy = hard_state_.policy;
+    if (policy.paused && !renew.policy.paused && policy.id.epoch < renew.epoch) {
+        policy.paused = false;
+        policy_serial_ = persist();
+    }
     // The leader must know of the suspicion before it counts on this voter for an election.
     if (hard_state_.suspect && wanted_end_.epoch != renew.epoch)
         send(from, EndAsk{renew.epoch, ask_nonce_});
@@ -324,7 +331,7 @@ void Voter::keep_watermark(const Renew& renew) {
 void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store) {
     if (!same_epoch(from, store.epoch)) return;
     if (store.policy.id < hard_state_.policy.id) return;  // late: this voter has a newer one
-    if (store.policy.id > hard_state_.policy.id) {
+    if (store.policy != hard_state_.policy) {             // also with the same id: see on_renew()
         hard_state_.policy = store.policy;
         policy_serial_ = persist();
     }

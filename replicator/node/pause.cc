@@ -32,7 +32,7 @@ Status Handover::begin_pause(PendingCommand& begun) {
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
     if (view.policy.paused == pause) return ok_status();
-    // A leader that cannot store the policy gives way, and the paused voters would elect nobody.
+    // A leader with a full disk stores the pause and then gives way. The voters would elect nobody.
     if (pause) TANIST_TRY(check_room_for_role(site_.layout));
     audit_or_warn(site_.layout,
                   {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun"});

@@ -85,9 +85,32 @@ def a_resume_on_a_full_disk_says_that_it_has_worked(lab):
 
 @case
 def a_primary_with_a_full_disk_refuses_a_pause(lab):
-    lab.small_disk('a'), elect(lab, 'abc', 'durable:1')
+    lab.small_disk('a'), elect(lab, 'abc', 'async', max_lag_on_failover='off')  # so the full disk causes no release
     with full_disk('a'):
-        assert 'error' in lab.tanist('pause', 'a') and lab.leader()  # a may have given its role up already
+        assert lab.tanist('pause', 'a')['error']['message'].endswith('is full')
+    assert not any(is_paused(lab, node) for node in 'abc')
+
+
+def fail_pause(lab):
+    """The leader's ballot fails until the link is removed. Returns the nodes, that leader first."""
+    with lab.failing_disk(SYNCS_FAIL='fails'):
+        nodes = elect(lab, 'abc', 'durable:1')
+    lab.streams(nodes[0], 2), os.symlink(f'/{nodes[0]}/*/ballot', 'fails')
+    assert lab.tanist('pause', nodes[0])['error']['code'] == 'outcome unknown'
+    return nodes
+
+
+@case
+def a_primary_that_cannot_store_a_pause_gets_a_successor(lab):
+    a, b, c = fail_pause(lab)
+    assert lab.leader() != a and not is_paused(lab, b) and not is_paused(lab, c)
+
+
+@case
+def a_pause_that_only_the_former_primary_has_prevents_no_later_election(lab):
+    a, _, _ = fail_pause(lab)
+    (second := lab.leader()), os.remove('fails'), lab.streams(second, 2), eventually(lambda: not is_paused(lab, a))
+    lab.kill(second), insert(lab.waiting(lab.leader() + '/x.db'), 1)
 
 
 @case

@@ -198,6 +198,7 @@ struct ClusterFixture {
     std::vector<Gate> gates;
     std::vector<std::string> reports;
     std::map<int, bool> cut;
+    std::map<int, bool> hangs;            // no write of the node's hard state ends
     std::set<std::pair<int, int>> drops;  // the messages from the first node to the second
     Instant now{1'000'000'000'000};
     uint64_t appended = 0;
@@ -232,6 +233,10 @@ struct ClusterFixture {
         nodes[number] = std::make_unique<Node>(start, *signers[number], now, first);
         perform(number, first);
     }
+    void end_hang(int number) {
+        hangs[number] = false;
+        step(number, event::Persisted{node(number).voter().hard_state().serial});
+    }
     static int number(const NodeKey& key) { return key.bytes[0] - 1; }
     void step(int node, const Event& event) {
         if (cut[node]) return;
@@ -240,7 +245,7 @@ struct ClusterFixture {
     void perform(int node, const Actions& actions) {
         for (const Action& action : actions) {
             if (auto* persist = std::get_if<action::Persist>(&action)) {
-                step(node, event::Persisted{persist->hard_state.serial});
+                if (!hangs[node]) step(node, event::Persisted{persist->hard_state.serial});
             } else if (auto* send = std::get_if<action::Send>(&action)) {
                 send_to(node, number(send->to), send->message);
             } else if (auto* begin = std::get_if<action::BeginEpoch>(&action)) {

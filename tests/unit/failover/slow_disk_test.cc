@@ -1,0 +1,57 @@
+// Whole nodes whose hard state reaches the disk late, or never.
+#include <doctest/doctest.h>
+
+#include "tests/unit/failover/failover_fixture.h"
+
+using namespace tanist;
+using namespace tanist::failover;
+
+namespace {
+
+// Three data members, k = 1. Node 0 has the best rank.
+struct SlowDisks : ClusterFixture {
+    SlowDisks() { make(config_of(3, 0, 1)); }
+    bool is_paused(int number) { return node(number).voter().hard_state().policy.paused; }
+    void pause_while_leader_hangs() {
+        run(1s);
+        REQUIRE(is_open(0));
+        hangs[0] = true;
+        step(0, event::Pause{true});
+        run(1s);
+    }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(SlowDisks, "slow disk: the leader stores a pause before the others get it") {
+    pause_while_leader_hangs();
+    CHECK_FALSE((is_paused(1) || is_paused(2)));
+    end_hang(0);
+    CHECK((is_paused(1) && is_paused(2) && node(0).view().policy.paused));
+}
+
+TEST_CASE_FIXTURE(SlowDisks, "slow disk: a pause that the leader cannot store stops no election") {
+    pause_while_leader_hangs();
+    SUBCASE("the write fails") { step(0, event::PersistFailed{"EIO"}); }
+    SUBCASE("the write hangs") {
+        logs[0].writable = false;
+        step(0, event::LogMoved{logs[0]});
+    }
+    run(5s);
+    CHECK(primary() > 0);
+}
+
+TEST_CASE_FIXTURE(SlowDisks, "slow disk: a later leader ends a pause that no majority has stored") {
+    pause_while_leader_hangs();
+    cut[0] = true;
+    run(5s);
+    const int second = primary();
+    REQUIRE(second > 0);
+    cut[0] = false;
+    end_hang(0);
+    run(5s);
+    cut[second] = true;
+    run(5s);
+    REQUIRE(primary() >= 0);
+    CHECK_FALSE(node(primary()).view().policy.paused);
+}
