@@ -77,8 +77,22 @@ void Node::repeat_release() {
     if (waits) send(cert.successor, Release{cert});
 }
 
+// A voter holds other candidates back only for some rounds after a request. The token takes several
+// syncs, so its winner goes on asking. A disk that hangs delays the others only for a lease.
+void Node::repeat_vote_ask() {
+    if (!won_ || now_ < ask_again_) return;
+    const bool asks = !config_.manual() && now_ < won_at_ + timing_.lease;
+    ask_again_ = asks ? now_ + timing_.round : Instant{INT64_MAX};
+    if (!asks) return;
+    const VoteAsk ask{.terms = won_->terms, .release = won_->release, .order = won_->order};
+    for (const Grant& grant : won_->grants) {
+        if (grant.voter != self() && !is_authority(grant.voter)) send(grant.voter, ask);
+    }
+}
+
 void Node::maintain() {
     repeat_release();
+    repeat_vote_ask();
     voter_.on_tick();
     leader_.on_tick();
     if (leader_.active() || won_) {
@@ -95,7 +109,9 @@ void Node::settle() {
         leader_.yield_to(voter_.promised());
         if (auto token = candidate_.take_token(); token && voter_.adopt(*token)) {
             won_ = token;
-            voter_.expect_leader(self());  // this node is silent while it stores the token
+            won_at_ = now_;
+            ask_again_ = now_ + timing_.round;
+            voter_.expect_leader(self());  // its own voter gets no repeated request
         }
         if (won_ && voter_.promised() > won_->epoch()) won_.reset();
         // The token is durable before it is used.
@@ -295,7 +311,7 @@ std::optional<AuthoritySeries> Node::series() const {
 Instant Node::deadline() const {
     if (stopped_) return Instant{INT64_MAX};
     Instant due = std::min({voter_.deadline(), leader_.deadline(), release_again_});
-    if (!leader_.active() && !won_) due = std::min(due, candidate_.deadline());
+    if (!leader_.active()) due = std::min(due, won_ ? ask_again_ : candidate_.deadline());
     return authority_ ? std::min(due, authority_->deadline()) : due;
 }
 

@@ -170,6 +170,7 @@ class Node : NodeState, NodePart {
     bool deliver_locally();
     void maintain();
     void repeat_release();
+    void repeat_vote_ask();
     bool was_forced_since(const ConfigId& theirs) const;
     void report(const Status& status, const char* what);
 
@@ -179,6 +180,8 @@ class Node : NodeState, NodePart {
     std::optional<AuthorityVoter> authority_;
     bool stopped_ = false;
     std::optional<Token> won_;  // its epoch begins when the hard state is durable
+    Instant won_at_{0};
+    Instant ask_again_{0};  // while won_
     Instant release_again_{INT64_MAX};
     Epoch followed_;  // epoch of the last Follow
 };

@@ -276,6 +276,16 @@ def voters_with_slow_disks_elect_within_a_few_epochs(lab):
 
 
 @case
+def the_winner_of_an_election_is_not_overtaken_while_it_stores_its_token(lab):
+    with lab.failing_disk(SYNCS_HANG='hangs', SYNCS_ARE_SLOW='slow'):
+        a = elect(lab, 'abcde', 'durable:2')[0]
+    lab.streams(a, 4), os.symlink('/token*', 'hangs'), os.symlink('/token*', 'slow'), lab.kill(a)
+    winner = eventually(lambda: glob.glob('?/.group-tanist/token.new*'))[0][0]
+    os.remove('hangs'), (won := lab.must('status', winner)['failover']['promised'])
+    assert lab.leader() == winner and lab.must('status', winner)['epoch'] == won
+
+
+@case
 def a_degrade_names_the_witness_whose_disk_hangs(lab):
     with lab.failing_disk(SYNCS_HANG='hangs'):
         a, b = elect(lab, 'abw', 'durable:1', on_timeout='degrade').replace('w', '')

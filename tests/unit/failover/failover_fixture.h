@@ -199,6 +199,7 @@ struct ClusterFixture {
     std::vector<std::string> reports;
     std::map<int, bool> cut;
     std::map<int, bool> hangs;            // no write of the node's hard state ends
+    bool next_token_hangs = false;        // that begins for the node that writes the next token
     std::set<std::pair<int, int>> drops;  // the messages from the first node to the second
     Instant now{1'000'000'000'000};
     uint64_t appended = 0;
@@ -245,6 +246,7 @@ struct ClusterFixture {
     void perform(int node, const Actions& actions) {
         for (const Action& action : actions) {
             if (auto* persist = std::get_if<action::Persist>(&action)) {
+                if (persist->token && std::exchange(next_token_hangs, false)) hangs[node] = true;
                 if (!hangs[node]) step(node, event::Persisted{persist->hard_state.serial});
             } else if (auto* send = std::get_if<action::Send>(&action)) {
                 send_to(node, number(send->to), send->message);

@@ -23,6 +23,23 @@ struct SlowDisks : ClusterFixture {
 
 }  // namespace
 
+TEST_CASE_FIXTURE(SlowDisks, "slow disk: a winner keeps its turn while it stores its token") {
+    next_token_hangs = true;
+    run(config.timing.lease - 100ms);
+    REQUIRE(hangs[0]);
+    CHECK(primary() == -1);
+    end_hang(0);
+    run(100ms);
+    CHECK(is_open(0));
+    CHECK(node(0).leader().epoch() == Epoch(1));
+}
+
+TEST_CASE_FIXTURE(SlowDisks, "slow disk: a winner whose disk hangs loses its turn after a lease") {
+    next_token_hangs = true;
+    run(config.timing.lease + 500ms);
+    CHECK(primary() > 0);
+}
+
 TEST_CASE_FIXTURE(SlowDisks, "slow disk: the leader stores a pause before the others get it") {
     pause_while_leader_hangs();
     CHECK_FALSE((is_paused(1) || is_paused(2)));
