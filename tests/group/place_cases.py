@@ -98,3 +98,22 @@ def the_doctor_of_one_database_names_only_its_full_disk(lab):
 def the_doctor_of_one_database_names_only_its_file_system(lab):
     fuse(lab, 'store', 'a/eu'), init_two_directories(lab)
     assert ['FUSE' in failed(lab, path) for path in ('a/eu/x.db', 'a/us/y.db')] == [True, False]
+
+
+def takes_no_database_for_deleted(lab, take_away):
+    """The packer polls locked files, and has waited for their deletion's grace time already."""
+    create('model', 1), (paths := [shutil.copy('model', f'a/{n}.db') for n in range(200)]), lab.cluster()
+    locked = [stock(path).thing.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(2)') for path in paths]
+    eventually(lambda: lab.databases('a')['with_problem'] == len(locked))
+    take_away(), eventually(lambda: 'stopped' in (log := open('a.log').read()) or log.count('engine runs') > 1)
+    assert 'database removed' not in open('a.log').read() and len(glob.glob('b/*.db')) == 200
+
+
+@case
+def the_move_of_a_running_group_deletes_no_database(lab):
+    takes_no_database_for_deleted(lab, lambda: os.rename('a', 'moved'))
+
+
+@case
+def the_lazy_unmount_of_a_running_group_deletes_no_database(lab):
+    lab.small_disk('a'), takes_no_database_for_deleted(lab, lambda: LIBC.umount2(b'a', MNT_DETACH))

@@ -320,7 +320,15 @@ Status Packer::open_pack() {
     return pack_->set_patterns(watch_.patterns());
 }
 
+// If the group's directory is moved or unmounted, the pack stays open, but the paths lead to no
+// files or to others. A round would take that for deletions and restores.
+Status Packer::check_place() const {
+    if (!control_.was_removed()) return ok_status();
+    return Error{Errc::busy, layout_.directory + " was moved, replaced or deleted"};
+}
+
 Status Packer::pack_what_is_due() {
+    TANIST_TRY(check_place());
     TANIST_TRY(open_pack());
     TANIST_TRY(boot_now() >= scan_due_ ? scan() : continue_scan());
     TANIST_TRY(find_renames());
@@ -346,6 +354,7 @@ Status Packer::pack_what_is_due() {
         folded_ = TANIST_TRY(pack_->fold(*folded_, count, files_with_job()));
     }
     TANIST_TRY(record_unpacked());
+    TANIST_TRY(check_place());
     TANIST_TRY(pack_->commit());
     if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt)
         long_steps_.sent(*lsn, boot_now());

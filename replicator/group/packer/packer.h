@@ -172,6 +172,7 @@ class Packer {
                        const std::set<int64_t>& own_writes);
     void round();
     Status open_pack();
+    Status check_place() const;
     Status pack_what_is_due();
     Status take_short_steps(Queue queue, const DueFiles& files, Nanos overhead);
     bool is_asked() const;  // a program waits for this round or the next
