@@ -331,9 +331,9 @@ def a_file_beside_its_former_wal_is_locked_before_a_killed_crowd_is_recovered(la
 
 
 @case
-def the_deletions_of_a_crowd_share_a_connection_to_the_pack(lab):
+def the_deletions_of_a_crowd_share_a_connection_to_the_pack_in_any_order(lab):
     lab.mount('b', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs'), (paths := crowd('a', 200))
-    create('a/x.db'), lab.cluster(), lab.must('hold', 'b'), [os.remove(path) for path in paths]
+    create('a/x.db'), lab.cluster(), lab.must('hold', 'b'), [os.remove(path) for path in sorted(paths, reverse=True)]
     eventually(lambda: lab.databases('a')['removed'] == 200), insert(lab.waiting('a/x.db'), 1)
     with open(LIBC.inotify_init1(os.O_NONBLOCK), 'rb', 0) as events:
         opened, closed = 0x20, 0x18  # the closes keep the opens from merging
@@ -367,11 +367,14 @@ def files_that_wait_for_the_link_are_counted_and_cost_the_packer_nothing(lab):
 @case
 def a_crowd_that_has_lost_its_wals_is_saved_and_keeps_no_job_open(lab):
     lab.mount('a', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs'), (paths := crowd('a', 500)), create('a/x.db'), lab.cluster()
-    dbs = [stock(path).thing.executescript('INSERT INTO t VALUES(1)') for path in paths]
-    [shows('b' + path[1:], 1) for path in paths], lab.stop('a')
+    writer = lab.spawn([sys.executable, '-c', f'''if 1:
+        import signal, sqlite3
+        dbs = [sqlite3.connect(path).executescript('INSERT INTO t VALUES(1)') for path in {paths}]
+        signal.pause()'''], 'writer.log')
+    [shows('b' + path[1:], 1) for path in paths], lab.stop('a'), writer.kill(), writer.wait()
     [os.remove(path + end) for path in paths for end in ('-wal', '-shm')], lab.start('a')
     saved = lambda: len(glob.glob('a/.group-tanist/diverged/files/*.db'))
     eventually(lambda: saved() > 20), (descriptors := len(lab.open_files('a')))
     run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2000000)); INSERT INTO t VALUES(7)'), shows('b/x.db', 7)
     eventually(lambda: saved() == 500), lab.streams('a')
-    assert descriptors < 100 and lab.saved('a') == [[1]] * len(dbs)
+    assert descriptors < 100 and lab.saved('a') == [[1]] * 500

@@ -24,6 +24,7 @@ constexpr size_t kLongUpdatesMax = 2;       // so that one huge file holds up no
 constexpr size_t kOverdueOnDiskMax = 4;
 constexpr size_t kOverdueMax = 8;
 constexpr size_t kDeletionsAtOnce = 32;
+constexpr size_t kDeletionsSearched = 128;
 
 // A view is refused while a reader is in the middle of its open.
 bool proves_nothing(const Error& error) {
@@ -260,18 +261,23 @@ void Unpacker::updated(const std::string& name, std::shared_ptr<FileCopy> copy,
 }
 
 // A deletion only waits for one sync, and each round looks at all files that are behind. So the
-// deletions of neighbours share a thread.
+// deletions on one disk share a thread. The search wraps around, because they come in any order.
 std::vector<std::string> Unpacker::batch_from(const std::string& name) {
     std::vector<std::string> names;
-    for (auto next = behind_.find(name); next != behind_.end() && names.size() < kDeletionsAtOnce;
-         ++next) {
-        const Behind& behind = next->second;
-        if (!behind.is_long || !may_begin(next->first, behind) || behind.failing_since.ns != 0)
-            break;
-        const auto packed = pack_->find(next->first);
-        if (!packed) failure_ = packed.error();  // for renew_pack()
-        if (!packed || *packed) break;
-        names.push_back(next->first);
+    auto next = behind_.find(name);
+    for (size_t left = std::min(behind_.size(), kDeletionsSearched); left > 0; --left) {
+        const auto& [other, behind] = *next;
+        if (++next == behind_.end()) next = behind_.begin();
+        const bool may_join = behind.is_long && behind.failing_since.ns == 0 &&
+                              may_begin(other, behind) &&
+                              lookups_.disk_of(other) == lookups_.disk_of(name);
+        if (may_join) {
+            const auto packed = pack_->find(other);
+            if (!packed) failure_ = packed.error();  // for renew_pack()
+            if (!packed) break;
+            if (!*packed) names.push_back(other);
+        }
+        if (names.empty() || names.size() == kDeletionsAtOnce) break;
     }
     return names.empty() ? std::vector{name} : names;
 }
