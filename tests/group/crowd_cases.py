@@ -359,7 +359,7 @@ def cost_of_a_turn(lab):
 def files_that_wait_for_the_link_are_counted_and_cost_the_packer_nothing(lab):
     create('a/x.db'), lab.cluster(), (paths := crowd('new', 8000)), insert(lab.waiting('a/x.db'), 1)
     with frozen(lab, 'b'):
-        arrive(paths[:1000]), (few := cost_of_a_turn(lab)), arrive(paths[1000:])
+        arrive(paths[:300]), (few := cost_of_a_turn(lab)), arrive(paths[300:])
         eventually(lambda: lab.databases('a')['pending'] > 6000)
         assert cost_of_a_turn(lab) < 3 * few
 
