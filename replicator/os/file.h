@@ -153,9 +153,6 @@ Result<FileStat> stat_if_there(const std::string& path);  // an absent file has 
 // The identity that the kernel chose when it created this file, directory or link: no copy has it,
 // and no archive can set it. "": the file is absent, or a call has failed.
 std::string birth_of(const std::string& path);
-// The same for a database, because a close would drop this process's locks. If the file system
-// keeps no time of birth, this is only the inode.
-Result<std::string> birth_without_open(const std::string& path);
 // The clock of file timestamps; it advances with the kernel's tick.
 int64_t file_clock_ns();
 constexpr int64_t kFileClockLagNs = 20'000'000;  // behind the wall clock, at most

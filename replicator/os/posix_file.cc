@@ -325,27 +325,21 @@ Result<FileStat> stat_path(const std::string& path) {
     return from_system(got);
 }
 
-Result<std::string> birth_without_open(const std::string& path) {
-    struct statx found {};
-    const unsigned wanted = STATX_INO | STATX_BTIME;
-    if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, wanted, &found) != 0)
-        return os_error("stat", path, errno);
-    const std::string inode = std::to_string(found.stx_ino);
-    if ((found.stx_mask & STATX_BTIME) == 0) return inode;
-    return inode + "." + std::to_string(found.stx_btime.tv_sec) + "." +
-           std::to_string(found.stx_btime.tv_nsec);
-}
-
 // Inode numbers are used again and can be predicted, so the number alone is the last resort.
 std::string birth_of(const std::string& path) {
-    const Result<std::string> birth = birth_without_open(path);
-    if (!birth) return "";
-    if (birth->find('.') != std::string::npos) return *birth;
+    struct statx found {};
+    const unsigned wanted = STATX_INO | STATX_BTIME;
+    if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, wanted, &found) != 0) return "";
+    const std::string inode = std::to_string(found.stx_ino);
+    if ((found.stx_mask & STATX_BTIME) != 0) {
+        return inode + "." + std::to_string(found.stx_btime.tv_sec) + "." +
+               std::to_string(found.stx_btime.tv_nsec);
+    }
     long generation = 0;
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
     if (!file && may_be_transient(file.error())) return "";
-    if (!file || ::ioctl(file->fd(), FS_IOC_GETVERSION, &generation) != 0) return *birth;
-    return *birth + "." + std::to_string(generation);
+    if (!file || ::ioctl(file->fd(), FS_IOC_GETVERSION, &generation) != 0) return inode;
+    return inode + "." + std::to_string(generation);
 }
 
 Result<FileStat> stat_if_there(const std::string& path) {

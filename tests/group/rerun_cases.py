@@ -3,7 +3,6 @@ import signal
 
 from groups import *
 from member_cases import keyed_cluster
-from move_cases import kill_move_at_its_last_commit, replace
 from sync_cases import A, set_up
 
 
@@ -64,16 +63,3 @@ def an_interrupted_backup_of_a_group_leaves_nothing(lab):
 def only_the_backup_of_a_group_may_be_named_with_a_slash(lab):
     create(A, 1), lab.cluster('a'), lab.must('backup', 'a', 'out/'), shows('out/x.db', 1)
     assert 'name the new file' in str(lab.tanist('backup', A, 'other/'))
-
-
-@case
-def the_copy_of_a_move_that_did_not_happen_is_reported_until_it_is_gone(lab):
-    kill_move_at_its_last_commit(lab), create('a/y.db')
-    assert 'did not happen' in str(lab.tanist('move', A, '--to', 'c'))
-    lab.must('move', 'a/y.db', '--to', 'c')
-    assert 'writable copy: x.db' in lab.must('status', 'c')['notice']
-    assert 'writable copy' in lab.must('backup', 'c/x.db', 'x')['warning'] and not lab.must('backup', 'c/y.db', 'y')['warning']
-    replace('c/x.db', 7)
-    assert 'writable copy' not in lab.must('status', 'c')['notice']
-    lab.must('move', A, '--to', 'c/z.db')
-    assert not os.path.exists('c/.group-tanist/moves')

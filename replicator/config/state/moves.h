@@ -1,6 +1,5 @@
 // The moves that have begun and not ended. Both groups keep a line from before the new file appears
 // until only one of the two files is the database. group/move/move.cc writes them.
-// If the move did not happen and its copy stays, the new group keeps another line for that copy.
 #pragma once
 
 #include "replicator/base/text/printable.h"
@@ -26,29 +25,10 @@ inline std::string advice_for(const Layout& group, const std::string& line) {
            command_for(line);
 }
 
-constexpr const char* kLeftCopy = "left:";
-inline Result<std::string> line_of_left_copy(const Layout& group, const std::string& name) {
-    return kLeftCopy + TANIST_TRY(birth_without_open(group.path_of(name))) + " " + name;
-}
-
-// The line of a copy counts until that file is known to be gone.
-inline Result<NameSet> read_moves_and_copies(const Layout& group) {
-    NameSet lines = TANIST_TRY(
-        read_whole_names(group.moves(),
-                         "a move was interrupted: if its old file still has the data, remove "
-                         "the new one; then remove this list"));
-    std::erase_if(lines, [&](const std::string& line) {
-        if (!line.starts_with(kLeftCopy)) return false;
-        const Result<std::string> now = line_of_left_copy(group, arguments_in(line));
-        return now ? *now != line : now.error().code == Errc::not_found;
-    });
-    return lines;
-}
-
 inline Result<NameSet> read_moves(const Layout& group) {
-    NameSet lines = TANIST_TRY(read_moves_and_copies(group));
-    std::erase_if(lines, [](const std::string& line) { return line.starts_with(kLeftCopy); });
-    return lines;
+    return read_whole_names(group.moves(),
+                            "a move was interrupted: if its old file still has the data, remove "
+                            "the new one; then remove this list");
 }
 
 // refused: a move of this file has not ended, so the replicas may still have it writable.
@@ -80,25 +60,15 @@ inline Status refuse_arriving_move(const Layout& group) {
 
 // "": there is none, or a move is running. With a `name`, only the moves of that database count.
 inline std::string describe_interrupted_move(const Layout& group, const std::string& name = "") {
-    Result<NameSet> lines = read_moves_and_copies(group);
+    Result<NameSet> lines = read_moves(group);
     if (!lines) return lines.error().message;
     // The group's directory may have had another path then.
     std::erase_if(*lines, [&](const std::string& line) {
-        if (name.empty()) return false;
-        if (line.starts_with(kLeftCopy)) return arguments_in(line) != name;
-        return !line.ends_with("/" + name) &&
+        return !name.empty() && !line.ends_with("/" + name) &&
                line.find(move_arguments("/" + name, "/")) == std::string::npos;
     });
     if (lines->empty() || move_is_running(group)) return "";
-    std::string copies;
-    for (const std::string& line : *lines) {
-        if (!line.starts_with(kLeftCopy)) return advice_for(group, line);
-        copies += (copies.empty() ? "" : ", ") + arguments_in(line);
-    }
-    return "a move that did not happen has left a writable copy: " + copies +
-           "; unless a program has written it, remove it and its -wal on the primary; to keep it, "
-           "remove " +
-           group.moves();
+    return advice_for(group, *lines->begin());
 }
 
 }  // namespace tanist

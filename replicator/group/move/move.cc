@@ -128,7 +128,6 @@ struct Move {
     Status open_old_file();
     Status hold_old_file(const MoveSide::Chore& meanwhile);
     Status record(bool has_begun) const;
-    Status record_left_copy() const;
     Result<bool> finish_interrupted();
     Result<bool> decide_interrupted(const std::string& line);
     Status create();
@@ -192,7 +191,7 @@ Status Move::hold_old_file(const MoveSide::Chore& meanwhile) {
 Status Move::record(bool has_begun) const {
     for (const MoveSide* side : has_begun ? std::array{&from, &to} : std::array{&to, &from}) {
         const std::string path = side->file.group.moves();
-        NameSet lines = TANIST_TRY(read_moves_and_copies(side->file.group));
+        NameSet lines = TANIST_TRY(read_moves(side->file.group));
         std::erase_if(lines, [&](const auto& one) {
             return arguments_in(one) == arguments || arguments_in(one) == interrupted;
         });
@@ -200,12 +199,6 @@ Status Move::record(bool has_begun) const {
         TANIST_TRY(write_names(path, lines));
     }
     return ok_status();
-}
-
-Status Move::record_left_copy() const {
-    NameSet lines = TANIST_TRY(read_moves_and_copies(to.file.group));
-    lines.insert(TANIST_TRY(line_of_left_copy(to.file.group, to.file.name)));
-    return write_names(to.file.group.moves(), lines);
 }
 
 // True: an earlier run has moved the database. False: this run may begin.
@@ -249,11 +242,9 @@ Result<bool> Move::decide_interrupted(const std::string& line) {
     TANIST_TRY(decided);
     TANIST_TRY(from.await(kWritersWaitLongest));
     if (!is_moved && !path_exists(to.path)) TANIST_TRY(remove_wal_of(to.path));
-    const bool is_elsewhere = successor.value_or(0) != 0 && key_of(*successor) != new_key_in(line);
-    if (has_copy && (!is_moved || is_elsewhere)) TANIST_TRY(record_left_copy());
     TANIST_TRY(record(false));
     if (is_moved && key_of(*successor) == new_key) return true;
-    if (is_elsewhere) {
+    if (successor.value_or(0) != 0 && key_of(*successor) != new_key_in(line)) {
         return refused("another move has taken " + from.path + " elsewhere, so " + to.path +
                        " may lack commits; use the file that the other move has made");
     }
