@@ -16,7 +16,6 @@ using Names = std::span<const char* const>;
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
 constexpr const char* kCommand = "<COMMAND>";        // a shell refuses that
 constexpr const char* kConfigKey = "config";         // the service had --config
-constexpr const char* kReplicasKey = "replicas";     // of the service; nothing applies them
 constexpr const char* kRemedy = "; remove that file, and give its settings again";
 // A file that an earlier version wrote has another first line, and lacks the last one.
 constexpr std::string_view kFirstLine =
@@ -42,6 +41,11 @@ Result<std::string> read_rule(const std::string& path) {
 // earlier versions refuse unknown fields.
 std::string line_of_file(const Settings& file, const std::string& name) {
     return "# tanist.toml had " + name + " = " + toml_quote(setting_text(file, name)) + "\n";
+}
+
+// A comment, because nothing applies it.
+std::string line_of_replica(const std::string& endpoint) {
+    return "# replicas had " + toml_quote(endpoint) + "\n";
 }
 
 // A line that only spells the default out must not end an archive or its encryption.
@@ -269,21 +273,15 @@ Result<ServiceWords> read_service_words(const Layout& layout) {
 Status keep_service_settings(const Layout& layout, const Settings& service, bool has_config) {
     std::string text = differences(kServiceSettings, service);
     if (has_config) text += std::string(kConfigKey) + " = true\n";
-    if (!service.are_replicas_of_file && !service.replicas.empty()) {
-        text += std::string(kReplicasKey) + " = [";
-        for (const std::string& endpoint : service.replicas) text += toml_quote(endpoint) + ",";
-        text += "]\n";
+    for (const std::string& endpoint : service.replicas) {
+        if (!service.are_replicas_of_file) text += line_of_replica(endpoint);
     }
     return keep_lines(layout.service(), std::move(text), "");
 }
 
 Result<bool> is_replica_of_service(const Layout& layout, const std::string& endpoint) {
     const std::string kept = TANIST_TRY(read_rule(layout.service()));
-    const std::vector<TomlEntry> entries = TANIST_TRY(parse_toml(layout.service(), kept));
-    return std::ranges::any_of(entries, [&](const TomlEntry& entry) {
-        const auto* list = std::get_if<std::vector<std::string>>(&entry.value);
-        return entry.key == kReplicasKey && list && std::ranges::count(*list, endpoint) != 0;
-    });
+    return kept.find(line_of_replica(endpoint)) != std::string::npos;
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {

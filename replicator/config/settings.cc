@@ -160,13 +160,13 @@ Result<uint16_t> parse_priority(const std::string& text) {
     return invalid("\"" + text + "\" is no priority: between 0 and 1000");
 }
 
-// Some values read as a switch or as another machine, and would name a directory on this one.
 Status set_replicas(Settings& settings, const std::string& text) {
     settings.replicas = TANIST_TRY(parse_endpoints<check_endpoint>(text));
     settings.are_replicas_of_file = false;
     return ok_status();
 }
 
+// Some values read as a switch or as another machine, and would name a directory on this one.
 Status set_archive(Settings& settings, const std::string& text) {
     const std::array words{"none", "no", "false", "disabled", "on", "yes", "true"};
     const bool names_host = text.find(':') < text.find('/') && text.find(":/") == std::string::npos;
