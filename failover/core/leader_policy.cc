@@ -157,7 +157,9 @@ void Leader::maintain_strength() {
     }
     // An earlier epoch may have stored a weaker policy, also at a voter that is not in the token.
     // This epoch's barrier was committed under the configured one, which proves it.
-    const bool differs = config_.on_unavailable == OnUnavailable::degrade || stored_.k != policy_.k;
+    // Such a voter may also have a resume, which would outrank the inherited pause.
+    const bool differs = config_.on_unavailable == OnUnavailable::degrade ||
+                         stored_.k != policy_.k || stored_.paused;
     if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing);
 }
 

@@ -29,6 +29,9 @@ Status Handover::begin_pause(PendingCommand& begun) {
         return refused("too few voters answer to confirm that; start them, and repeat this");
     if (view.policy.paused == pause && view.changes_pause)
         return refused("the opposite command still waits for the voters; repeat this later");
+    if (pause && view.policy.paused && view.token && view.policy.id.epoch < view.token->epoch())
+        return begun.not_yet(
+            "the voters have not stored the pause in this epoch; repeat this later");
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
     if (view.policy.paused == pause) return ok_status();

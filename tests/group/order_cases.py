@@ -119,3 +119,12 @@ def a_pause_waits_for_the_policy_that_a_new_leader_stores(lab):
         a, b, c = elect(lab, 'abc', 'durable:1', on_timeout='degrade', ack_timeout='5s', failover_profile='wan')
     lab.streams(a, 2), os.symlink('/ballot', 'slow')
     lab.must('switchover', a, '--to', lab.endpoint(b)), lab.must('pause', b)
+
+
+@case
+def a_confirmed_pause_outranks_a_resume_that_no_majority_has_stored(lab):
+    a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.streams(a, 2), lab.must('pause', a), eventually(lambda: is_paused(lab, b) and is_paused(lab, c))
+    lab.kill(b, c), lab.tanist('resume', a), lab.kill(a), lab.start(b), lab.start(c)
+    eventually(lambda: 'error' not in lab.tanist('promote', b, '--yes'))
+    lab.start(a), lab.streams(b, 2), lab.must('pause', b), eventually(lambda: is_paused(lab, a))
