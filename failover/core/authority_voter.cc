@@ -151,7 +151,7 @@ bool AuthorityVoter::may_write() const {
 
 bool AuthorityVoter::is_outdated() const {
     return is_lost() || record_->in_use || record_->promised < leader_.epoch() ||
-           record_->policy.id < voter_.hard_state().policy.id;
+           record_->policy.id < voter_.durable_policy().id;
 }
 
 // Whether this node waits for the next write. A renewal can wait for the one after it, if the lease
@@ -221,7 +221,7 @@ AuthorityVoter::Request AuthorityVoter::next_write(bool needed) {
     next.base = std::max(next.base, leader_.shared_watermark());
     next.end = log_.end.position.lsn;
     keep_newer(next.policy, elected_under_);
-    keep_newer(next.policy, voter_.hard_state().policy);
+    keep_newer(next.policy, voter_.durable_policy());  // see Leader::asked_to_store()
     if (const auto renew = std::exchange(renew_, {}); renew && needed) {
         request.replies.push_back(RenewAck{renew->epoch, renew->sent, next.promised});
     }

@@ -309,10 +309,10 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     if (is_witness()) keep_watermark(renew);
     // A leader inherits each pause that a majority has stored. Any other pause of an earlier epoch
     // would prevent the next election, although the leader's status shows none.
-    Policy& policy = hard_state_.policy;
-    if (policy.paused && !renew.policy.paused && policy.id.epoch < renew.epoch) {
+    if (Policy policy = hard_state_.policy;
+        policy.paused && !renew.policy.paused && policy.id.epoch < renew.epoch) {
         policy.paused = false;
-        policy_serial_ = persist();
+        store_policy(policy);
     }
     // The leader must know of the suspicion before it counts on this voter for an election.
     if (hard_state_.suspect && wanted_end_.epoch != renew.epoch)
@@ -328,13 +328,17 @@ void Voter::keep_watermark(const Renew& renew) {
     if (renew.policy.k == 0) persist_at_ = std::min(persist_at_, now_ + kKeepWatermarkWithin);
 }
 
+void Voter::store_policy(const Policy& policy) {
+    former_policy_ = durable_policy();
+    hard_state_.policy = policy;
+    policy_serial_ = persist();
+}
+
 void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store) {
     if (!same_epoch(from, store.epoch)) return;
     if (store.policy.id < hard_state_.policy.id) return;  // late: this voter has a newer one
-    if (store.policy != hard_state_.policy) {             // also with the same id: see on_renew()
-        hard_state_.policy = store.policy;
-        policy_serial_ = persist();
-    }
+    // The id may be the same: see on_renew().
+    if (store.policy != hard_state_.policy) store_policy(store.policy);
     reply(std::max(policy_serial_, promised_serial_), from,
           PolicyStored{store.epoch, store.policy.id});
 }

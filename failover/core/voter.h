@@ -63,6 +63,10 @@ class Voter : NodePart {
     void on_greeted(Epoch epoch, const NodeKey& leader);  // see event::Greeted
     uint64_t persist(std::optional<Token> token = {});    // returns the serial
     void on_persisted(uint64_t serial);
+    // The hard state's policy, or the one before while that is being written.
+    const Policy& durable_policy() const {
+        return durable(policy_serial_) ? hard_state_.policy : former_policy_;
+    }
     // Sends the message when the hard state with this serial is durable.
     void reply(uint64_t serial, const NodeKey& to, Message message);
     // Gives a new leader time for its first renewal. No other node gets a pre-vote meanwhile.
@@ -103,6 +107,7 @@ class Voter : NodePart {
     const std::optional<ReleaseCert>& release() const { return release_; }
     // GrantTerms::loss_epoch for a history that continues what this node knows.
     Epoch loss_epoch() const { return token_ ? token_->loss_epoch_after() : Epoch(0); }
+    void store_policy(const Policy& policy);
     bool durable(uint64_t serial) const { return durable_serial_ >= serial; }
     Instant campaign_after() const;  // from then on this node may ask for votes
     Instant promise_until() const;   // end of its promises, releases ignored
@@ -159,6 +164,7 @@ class Voter : NodePart {
     uint64_t durable_serial_ = 0;
     uint64_t promised_serial_ = 0;  // serial of the hard state that holds this promise
     uint64_t policy_serial_ = 0;
+    Policy former_policy_;                                 // see durable_policy()
     std::vector<std::pair<uint64_t, action::Send>> held_;  // until that serial is durable
     std::optional<Token> token_;                           // the newest
     Instant adopted_at_{INT64_MIN / 2};                    // of token_

@@ -72,3 +72,19 @@ TEST_CASE_FIXTURE(SlowDisks, "slow disk: a later leader ends a pause that no maj
     REQUIRE(primary() >= 0);
     CHECK_FALSE(node(primary()).view().policy.paused);
 }
+
+TEST_CASE_FIXTURE(ClusterFixture,
+                  "slow disk: an authority gets no pause that the leader cannot store") {
+    make(degrading(config_with_authority(2)));
+    run(30s);
+    const int leader = primary();
+    cut[1 - leader] = true;  // so the leader's lease needs the authority
+    run(10s);
+    hangs[leader] = true;
+    step(leader, event::Pause{true});
+    run(2 * config.timing.lease);
+    CHECK_FALSE(authority_record->policy.paused);
+    end_hang(leader);
+    run(2 * config.timing.lease);
+    CHECK(authority_record->policy.paused);
+}
