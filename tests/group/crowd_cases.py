@@ -364,15 +364,28 @@ def files_that_wait_for_the_link_are_counted_and_cost_the_packer_nothing(lab):
         assert cost_of_a_turn(lab) < 3 * few
 
 
-@case
-def a_crowd_that_has_lost_its_wals_is_saved_and_keeps_no_job_open(lab):
-    lab.mount('a', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs'), (paths := crowd('a', 500)), create('a/x.db'), lab.cluster()
+def lose_wals(lab, count):
+    """A stopped primary's databases lose a commit that its replica has. x.db is healthy."""
+    lab.small_disk('a'), (paths := crowd('a', count)), create('a/x.db'), lab.cluster()
     writer = lab.spawn([sys.executable, '-c', f'''if 1:
         import signal, sqlite3
         dbs = [sqlite3.connect(path).executescript('INSERT INTO t VALUES(1)') for path in {paths}]
         signal.pause()'''], 'writer.log')
     [shows('b' + path[1:], 1) for path in paths], lab.stop('a'), writer.kill(), writer.wait()
-    [os.remove(path + end) for path in paths for end in ('-wal', '-shm')], lab.start('a')
+    [os.remove(path + end) for path in paths for end in ('-wal', '-shm')]
+
+
+@case
+def the_saves_of_a_crowd_leave_room_for_the_other_databases(lab):
+    lose_wals(lab, 300), (disk := os.statvfs('a'))
+    pathlib.Path('a/filler').write_bytes(bytes(disk.f_bavail * disk.f_frsize - 2_500_000)), lab.start('a')
+    eventually(lambda: 'saving them' in lab.problems('a')), run('a/x.db', 'INSERT INTO t VALUES(7)'), shows('b/x.db', 7)
+    os.remove('a/filler'), eventually(lambda: lab.saved('a') == [[1]] * 300)
+
+
+@case
+def a_crowd_that_has_lost_its_wals_is_saved_and_keeps_no_job_open(lab):
+    lose_wals(lab, 500), lab.start('a')
     saved = lambda: len(glob.glob('a/.group-tanist/diverged/files/*.db'))
     eventually(lambda: saved() > 20), (descriptors := len(lab.open_files('a')))
     run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2000000)); INSERT INTO t VALUES(7)'), shows('b/x.db', 7)

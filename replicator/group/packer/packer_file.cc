@@ -40,7 +40,7 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
     if (!packed || packed->tag != tag) return int64_t{0};
     // The other databases commit on this disk meanwhile, and the pack's WAL may grow.
     const uint64_t bytes = uint64_t{packed->pages} * packed->page_bytes;
-    const uint64_t needed = bytes + std::min(bytes, kSpareBytesMax);
+    const uint64_t needed = bytes + std::clamp(bytes, kPackSpareBytes, kSpareBytesMax);
     TANIST_TRY(check_room(name + " has lost commits; saving them", needed, layout.directory));
     const std::string path = TANIST_TRY(dated_path(layout.diverged_files(), name));
     pack->keep_file(name);
