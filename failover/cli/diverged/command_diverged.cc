@@ -116,7 +116,10 @@ Result<Json> find_saved_database(const Options& options) {
     const std::string list = "; see: tanist diverged list " + shell_word(options.target);
     if (found.empty())
         return Error{Errc::not_found, "nothing is saved under the name " + options.name + list};
-    return invalid(options.name + " was saved more than once, so name the path of one copy" + list);
+    return invalid(options.name +
+                   " was saved more than once, and a later copy may have an earlier state; export "
+                   "each copy by its path" +
+                   list);
 }
 
 // Until the unpacker has replaced a file, that file has the commits itself.
