@@ -381,6 +381,15 @@ void ApplyLoop::stop() {
     thread_.join();
 }
 
+// After a late mount, the paths lead to the files of another node, so the commands are dropped.
+// The directory may come back. But a sync would take each dropped page for an equal one, so this
+// replica starts again in any case.
+bool ApplyLoop::has_lost_place() {
+    has_lost_place_ |= shared_.control.was_removed();
+    if (has_lost_place_) shared_.lost_sync.store(true);
+    return has_lost_place_;
+}
+
 void ApplyLoop::run() {
     name_thread("tanist-apply");
     give_way(shared_.gives_way);
@@ -400,8 +409,7 @@ void ApplyLoop::run() {
         quick_turns =
             boot_now() - ready < pace.quick_turn ? std::min(quick_turns + 1, kQuickTurns) : 0;
         if (commands.empty() && shared_.to_apply.closed()) break;
-        // After a late mount, the paths lead to the files of another node. This daemon ends soon.
-        if (shared_.control.was_removed()) continue;
+        if (has_lost_place()) continue;
         begin_turn();
         for (ApplyCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
         if (syncing_)
@@ -427,7 +435,7 @@ void ApplyLoop::run() {
     if (applier_ && shared_.promoted.load()) maintain_database(true);
     if (unpacker_ && shared_.promoted.load()) unpacker_->interrupt();
     apply_pause_ = {};  // no later try comes
-    apply_what_is_due();
+    if (!has_lost_place_) apply_what_is_due();
     unpacker_.reset();
     // Without this bound, a start after a boot would pass a new hold. If the write fails,
     // `tanist hold` warns.

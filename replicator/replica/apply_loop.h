@@ -82,6 +82,7 @@ class ApplyLoop {
     Result<std::string> why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
     void open_files();
+    bool has_lost_place();
     void publish_applied(bool records_wait = false);
 
     ReplicaShared& shared_;
@@ -116,8 +117,9 @@ class ApplyLoop {
     bool polls_readers_ = false;    // this turn has left records for waits_for_readers()
     bool maintain_failed_ = false;  // the last maintain() or settle() failed
     bool owes_settle_ = false;      // one of them has failed since the last good settle()
-    uint64_t publications_ = 0;     // calls of publish_applied()
-    int tries_with_loss_ = 0;       // repairs in a row that missed a frame
+    bool has_lost_place_ = false;
+    uint64_t publications_ = 0;  // calls of publish_applied()
+    int tries_with_loss_ = 0;    // repairs in a row that missed a frame
     BadBlocks bad_blocks_;
     bool has_bad_block_ = false;  // the next sync replaces the file
     int asks_in_flight_ = 0;

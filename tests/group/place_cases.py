@@ -2,6 +2,7 @@
 import shutil
 
 from groups import *
+from long_cases import relay
 
 
 def fuse(lab, folder, point):
@@ -117,3 +118,17 @@ def the_move_of_a_running_group_deletes_no_database(lab):
 @case
 def the_lazy_unmount_of_a_running_group_deletes_no_database(lab):
     lab.small_disk('a'), takes_no_database_for_deleted(lab, lambda: LIBC.umount2(b'a', MNT_DETACH))
+
+
+@case
+def a_replica_that_is_away_for_a_moment_of_its_sync_gets_every_page(lab):
+    os.mkdir('b'), create('a/x.db', 1, megabytes=12), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db')
+    lab.add('a/x.db', 'b'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1), lab.stop('a')
+    run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000); INSERT INTO t VALUES(2)')
+    written = lambda: int(open(f'/proc/{lab.nodes["b"].pid}/io').readlines()[1].split()[1])
+    relay(lab, 'b', bytes_a_second=6e6), (before := written()), lab.serve('a', '--db', 'a/x.db')
+    eventually(lambda: written() > before + 4_500_000)
+    os.rename('b', 'away'), time.sleep(0.1), os.rename('away', 'b')  # the length of the event; nothing is awaited
+    eventually(lambda: values('b/x.db') == [1, 2] or lab.nodes['b'].poll() is not None)
+    lab.kill('b'), lab.serve('b', '--db', 'b/x.db'), shows('b/x.db', 1, 2)
+    assert digest('a/x.db') == digest('b/x.db')
