@@ -132,3 +132,9 @@ def a_replica_that_is_away_for_a_moment_of_its_sync_gets_every_page(lab):
     eventually(lambda: values('b/x.db') == [1, 2] or lab.nodes['b'].poll() is not None)
     lab.kill('b'), lab.serve('b', '--db', 'b/x.db'), shows('b/x.db', 1, 2)
     assert digest('a/x.db') == digest('b/x.db')
+
+
+@case
+def a_stop_packs_the_last_commit_without_its_control_file(lab):
+    create('a/x.db', 1), lab.cluster(), insert(db := stock('a/x.db').thing, 2), shows('b/x.db', 1, 2)
+    os.remove('a/.group-tanist/control'), insert(db, 3), lab.stop('a'), shows('b/x.db', 1, 2, 3)

@@ -72,6 +72,7 @@ Packer::~Packer() {
 }
 
 Status Packer::start(Gate gate) {
+    root_ = TANIST_TRY(File::open_unchecked(layout_.root(), File::Mode::read));
     requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
     control_->group.pending.store(1);
     control_->group.writers_wait.store(0);
@@ -323,8 +324,9 @@ Status Packer::open_pack() {
 // If the group's directory is moved or unmounted, the pack stays open, but the paths lead to no
 // files or to others. A round would take that for deletions and restores.
 Status Packer::check_place() const {
-    if (!control_.was_removed()) return ok_status();
-    return Error{Errc::busy, layout_.directory + " was moved, replaced or deleted"};
+    if (root_.is_in_place()) return ok_status();
+    control_->group.name_changes.fetch_add(1);  // so the writers check their paths again
+    return Error{Errc::busy, layout_.root() + " was moved, replaced or deleted"};
 }
 
 Status Packer::pack_what_is_due() {

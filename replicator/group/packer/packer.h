@@ -293,6 +293,7 @@ class Packer {
     std::atomic<int> callers_{0};                // they wait for the mutex
 
     std::mutex mutex_;  // guards the rest
+    File root_;         // see check_place()
     DirectoryWatch watch_;
     WakePipe requests_;
     Ledger ledger_;

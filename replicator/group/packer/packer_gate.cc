@@ -42,6 +42,7 @@ Status Packer::flush(Nanos patience) {
         long_steps_.hurry(boot_now());
         round();
         if (finds_files) began = boot_now();
+        TANIST_TRY(check_place());
         if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written"};
         const auto late = std::ranges::find_if(work_, is_late);
         if (late == work_.end() && backlog_.empty()) break;
@@ -105,6 +106,7 @@ Status Packer::drain(Nanos patience) {
     for (listen();; pause_for(std::min<Nanos>(until_due(), 1ms))) {
         long_steps_.hurry(boot_now());
         round();
+        TANIST_TRY(check_place());
         if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written; see: tanist status"};
         const auto late = std::ranges::find_if(work_, holds_up);
         if (!listen() && late == work_.end() && backlog_.empty() && scan_due_.ns != 0)
