@@ -138,3 +138,15 @@ def a_replica_that_is_away_for_a_moment_of_its_sync_gets_every_page(lab):
 def a_stop_packs_the_last_commit_without_its_control_file(lab):
     create('a/x.db', 1), lab.cluster(), insert(db := stock('a/x.db').thing, 2), shows('b/x.db', 1, 2)
     os.remove('a/.group-tanist/control'), insert(db, 3), lab.stop('a'), shows('b/x.db', 1, 2, 3)
+
+
+@case
+def a_mount_during_a_promotion_deletes_no_database(lab):
+    os.makedirs('a/t'), create('a/t/x.db', 1), create('a/y.db', 1)
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 't/*.db'), lab.cluster('abc')
+    with lab.write_lock('b/y.db'):  # so the promotion waits after it has checked x.db
+        insert(lab.waiting('a/y.db', 'durable:2'), 2), (promoted := beside(lab.fail_over))
+        eventually(lambda: 'engine runs' in open('b.log').read()), time.sleep(0.15)  # an earlier mount passes, too
+        lab.small_disk('b/t'), promoted.result()
+    eventually(lambda: values('b/t/x.db') == [1] or 'may not be mounted' in lab.problems('b') or removed('c'))
+    assert values('c/t/x.db') == [1] and not removed('c')

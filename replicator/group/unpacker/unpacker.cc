@@ -200,6 +200,9 @@ Status Unpacker::hand_over() {
     interrupt();
     if (const Status finished = finish(); !pack_) return finished;
     close_all();
+    // A disk may be mounted at any time. So these identities vouch only for the files that are
+    // found in place afterwards.
+    const NameSet directories = TANIST_TRY(identify_directories(layout_, watch_->patterns()));
     const bool singly = ledger_.size() <= kFilesSyncedSingly;
     NameSet behind;
     for (const auto& [name, unused] : behind_) behind.insert(name);
@@ -210,7 +213,10 @@ Status Unpacker::hand_over() {
         if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
             (singly && !behind.contains(name) && !sync_database(layout_.path_of(name))))
             failed.insert(name);
-        if (has_readers_of_lost_wal(layout_.path_of(name), users)) behind.insert(name);
+        const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
+        const bool is_in_place = stamp && stamp->identity() == known.place.stamp.identity();
+        if (!is_in_place || has_readers_of_lost_wal(layout_.path_of(name), users))
+            behind.insert(name);
     }
     for (const std::string& name : failed) ledger_.distrust(name);
     ledger_.save();
@@ -227,7 +233,6 @@ Status Unpacker::hand_over() {
     }
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
-    const NameSet directories = TANIST_TRY(identify_directories(layout_, watch_->patterns()));
     TANIST_TRY(write_names(layout_.directories(), directories));
     TANIST_TRY(remove_path(layout_.follows()));
     control_->file_system_failed.store(0);
