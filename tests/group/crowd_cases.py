@@ -379,7 +379,7 @@ def lose_wals(lab, count):
 def the_saves_of_a_crowd_leave_room_for_the_other_databases(lab):
     lose_wals(lab, 300), (disk := os.statvfs('a'))
     pathlib.Path('a/filler').write_bytes(bytes(disk.f_bavail * disk.f_frsize - 2_500_000)), lab.start('a')
-    eventually(lambda: 'saving them' in lab.problems('a')), run('a/x.db', 'INSERT INTO t VALUES(7)'), shows('b/x.db', 7)
+    eventually(lambda: lab.databases('a')['with_problem'] > 100), run('a/x.db', 'INSERT INTO t VALUES(7)'), shows('b/x.db', 7)
     os.remove('a/filler'), eventually(lambda: lab.saved('a') == [[1]] * 300)
 
 

@@ -127,7 +127,7 @@ def a_replica_that_is_away_for_a_moment_of_its_sync_gets_every_page(lab):
     run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000); INSERT INTO t VALUES(2)')
     written = lambda: int(open(f'/proc/{lab.nodes["b"].pid}/io').readlines()[1].split()[1])
     relay(lab, 'b', bytes_a_second=6e6), (before := written()), lab.serve('a', '--db', 'a/x.db')
-    eventually(lambda: written() > before + 4_500_000)
+    eventually(lambda: written() > before + 4_500_000), os.remove('b.sock')  # so that b can listen again
     os.rename('b', 'away'), time.sleep(0.1), os.rename('away', 'b')  # the length of the event; nothing is awaited
     eventually(lambda: values('b/x.db') == [1, 2] or lab.nodes['b'].poll() is not None)
     lab.kill('b'), lab.serve('b', '--db', 'b/x.db'), shows('b/x.db', 1, 2)
