@@ -29,7 +29,8 @@ Status Handover::begin_pause(PendingCommand& begun) {
         return refused("too few voters answer to confirm that; start them, and repeat this");
     if (view.policy.paused == pause && view.changes_pause)
         return refused("the opposite command still waits for the voters; repeat this later");
-    if (pause && view.policy.paused && view.token && view.policy.id.epoch < view.token->epoch())
+    // An inherited policy has the step 0 until the voters have stored it in this epoch.
+    if (pause && view.policy.paused && view.policy.id.step == 0)
         return begun.not_yet(
             "the voters have not stored the pause in this epoch; repeat this later");
     begun.result["paused"] = pause;

@@ -128,3 +128,13 @@ def a_confirmed_pause_outranks_a_resume_that_no_majority_has_stored(lab):
     lab.kill(b, c), lab.tanist('resume', a), lab.kill(a), lab.start(b), lab.start(c)
     eventually(lambda: 'error' not in lab.tanist('promote', b, '--yes'))
     lab.start(a), lab.streams(b, 2), lab.must('pause', b), eventually(lambda: is_paused(lab, a))
+
+
+@case
+def a_pause_is_confirmed_only_when_this_epoch_has_stored_it(lab):
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow'):
+        a, b, c = elect(lab, 'abc', 'durable:1')
+    lab.streams(a, 2), lab.must('pause', a), eventually(lambda: is_paused(lab, b) and is_paused(lab, c)), lab.kill(a)
+    os.symlink('/ballot', 'slow'), eventually(lambda: 'error' not in lab.tanist('promote', b, '--yes'))
+    lab.must('pause', b)
+    assert lab.must('status', b)['failover']['policy']['step'] > 0
