@@ -150,3 +150,11 @@ def a_mount_during_a_promotion_deletes_no_database(lab):
         lab.small_disk('b/t'), promoted.result()
     eventually(lambda: values('b/t/x.db') == [1] or 'may not be mounted' in lab.problems('b') or removed('c'))
     assert values('c/t/x.db') == [1] and not removed('c')
+
+
+@case
+def the_move_of_a_running_groups_content_deletes_no_database(lab):
+    def move():
+        os.mkdir('new'), [os.rename('a/' + name, 'new/' + name) for name in sorted(os.listdir('a'))]
+    with lab.failing_disk(CALL_FAILS='waits'):  # the daemon's own check stands still meanwhile
+        takes_no_database_for_deleted(lab, lambda: (os.symlink('0 wait:*/ship.lock', 'waits'), move(), time.sleep(1), os.remove('waits')))

@@ -72,7 +72,8 @@ Packer::~Packer() {
 }
 
 Status Packer::start(Gate gate) {
-    root_ = TANIST_TRY(File::open_unchecked(layout_.root(), File::Mode::read));
+    for (const std::string& path : {layout_.root(), layout_.directory})
+        places_.push_back(TANIST_TRY(File::open_unchecked(path, File::Mode::read)));
     requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
     control_->group.pending.store(1);
     control_->group.writers_wait.store(0);
@@ -321,12 +322,13 @@ Status Packer::open_pack() {
     return pack_->set_patterns(watch_.patterns());
 }
 
-// If the group's directory is moved or unmounted, the pack stays open, but the paths lead to no
-// files or to others. A round would take that for deletions and restores.
+// If the group's directory or its content is moved or unmounted, the pack stays open, but the paths
+// lead to no files or to others. A round would take that for deletions and restores.
 Status Packer::check_place() const {
-    if (root_.is_in_place()) return ok_status();
+    const auto lost = std::ranges::find_if_not(places_, &File::is_in_place);
+    if (lost == places_.end()) return ok_status();
     control_->group.name_changes.fetch_add(1);  // so the writers check their paths again
-    return Error{Errc::busy, layout_.root() + " was moved, replaced or deleted"};
+    return Error{Errc::busy, lost->path() + " was moved, replaced or deleted"};
 }
 
 Status Packer::pack_what_is_due() {

@@ -292,8 +292,8 @@ class Packer {
     std::atomic<Instant> awake_from_{started_};  // the end of the thread's present or last wait
     std::atomic<int> callers_{0};                // they wait for the mutex
 
-    std::mutex mutex_;  // guards the rest
-    File root_;         // see check_place()
+    std::mutex mutex_;          // guards the rest
+    std::vector<File> places_;  // see check_place()
     DirectoryWatch watch_;
     WakePipe requests_;
     Ledger ledger_;
