@@ -198,7 +198,7 @@ void ApplyLoop::ask_more() {
 
 void ApplyLoop::handle(receiver_action::SyncGotPages& command) {
     if (!syncing_ || !sink_) return;
-    if (auto got = sink_->got(command.pages); !got) return sync_failed(got.error());
+    if (auto got = sink_->got(command.pages, command.total); !got) return sync_failed(got.error());
     if (!command.pages.last) return;
     --asks_in_flight_;
     ask_more();

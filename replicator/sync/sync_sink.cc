@@ -211,10 +211,10 @@ Result<std::optional<SyncAsk>> SyncSink::next_ask() {
     return std::optional<SyncAsk>(std::move(ask));
 }
 
-Status SyncSink::got(const SyncPages& pages) {
+Status SyncSink::got(const SyncPages& pages, std::optional<uint64_t> total) {
     const auto found = open_asks_.find(pages.ask);
     if (found == open_asks_.end()) return invalid("sync pages for a range that was not asked for");
-    const Range& range = found->second;
+    Range& range = found->second;
     if (pages.images.size() != pages.pages.size() * size_t{began_.page_bytes}) {
         return corrupt("sync pages of another page size");
     }
@@ -225,7 +225,12 @@ Status SyncSink::got(const SyncPages& pages) {
     }
     TANIST_TRY(staging_.put(pages.pages, pages.images));
     progress_.bytes_received += pages.images.size();
+    range.received += pages.pages.size();
     if (pages.last) {
+        // Each page that has not come counts as equal.
+        if (total && *total != range.received)
+            return corrupt(
+                "a message of the sync was lost; if that recurs, test the memory of both machines");
         progress_.bytes_done += uint64_t{range.count} * began_.page_bytes;
         for (uint32_t i = 0; i < range.digests.size(); ++i) {
             if (!staging_.has(range.first + i)) in_place_ ^= range.digests[i];

@@ -60,7 +60,9 @@ class SyncSink {
     Status begin(const SyncBegin& begin, SqliteHandle* current, bool replaces = false);
     // The next range to request, with hashes. Nothing if all ranges have been requested.
     Result<std::optional<SyncAsk>> next_ask();
-    Status got(const SyncPages& pages);
+    // `total`: the pages of the whole answer, with its last message. An earlier primary gives none.
+    // corrupt: some of them have not arrived.
+    Status got(const SyncPages& pages, std::optional<uint64_t> total = {});
     bool complete() const;  // all requests were answered
     // Makes the database consistent at the log's record `up_to` (>= the SyncEnd's position) and
     // writes the intent. `applier` owns begin()'s `current`. If that was null, `applier` is null
@@ -88,6 +90,7 @@ class SyncSink {
         uint32_t first = 0;
         uint32_t count = 0;
         std::vector<uint32_t> digests = {};  // of each page in the present database
+        uint64_t received = 0;               // pages
     };
     // Changes if another program commits, replaces the file, or writes over it.
     struct Version {

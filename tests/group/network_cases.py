@@ -101,14 +101,16 @@ def a_primary_at_a_new_address_is_not_taken_for_dead_on_a_slow_network(lab):
         assert sees_primary()
 
 
-def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18, burst=0):
+def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18, burst=0, flips_at=-1):
     """The node is reached through a relay from now on. `delay` is that of one way. A connection breaks after so many bytes.
-    The first `burst` bytes pass at once. Returns a list that gets the length of each read."""
+    The first `burst` bytes pass at once. One bit of the byte `flips_at` changes. Returns a list that gets the length of each read."""
     carried = []
 
     async def carry(reader, writer):
         left = breaks_after
         while (data := await reader.read(4096)) and (left := left - len(data)) > 0:
+            if flips_at >= 0 and 0 <= (at := flips_at - sum(carried)) < len(data):
+                data = data[:at] + bytes([data[at] ^ 1]) + data[at + 1:]
             asyncio.get_running_loop().call_later(delay, writer.write, data)
             carried.append(len(data))
             await asyncio.sleep(0 if burst and sum(carried) < burst else len(data) / bytes_a_second)
@@ -402,3 +404,10 @@ def a_primary_names_the_link_that_drops_large_packets(lab):
     cluster_on_networks(lab, 'ab'), lab.ip('a', 'link set eth0 gso_max_segs 1'), lab.ip('bridge', 'link set to_b mtu 1000')
     run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(10000))'), eventually(lambda: 'MTU' in str(lab.must('status', 'a')['replicas']))
     lab.ip('bridge', 'link set to_b mtu 1500'), eventually(lambda: lab.must('status', 'a')['replicas'][0]['reason'] == '')
+
+
+@case
+def a_sync_that_loses_one_message_gets_every_page(lab):
+    os.mkdir('b'), create('a/x.db', 1, megabytes=3), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db')
+    lab.add('a/x.db', 'b'), relay(lab, 'b', flips_at=1_000_000), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1)
+    assert 'wrong body hash' in open('b.log').read() and digest('a/x.db') == digest('b/x.db')

@@ -105,6 +105,7 @@ void SyncWorker::serve(const SyncWorkerAsk& ask) {
     if (!opened) return fail(ask.job, opened.error());
     SyncPageSource& source = **opened;
     if (!ask.ask) return begin(ask, source);
+    uint64_t sent = 0;
     Status answered = source.answer(
         *ask.ask,
         [&](uint32_t number, bool last, std::span<const uint32_t> pages, ByteView images) {
@@ -114,7 +115,10 @@ void SyncWorker::serve(const SyncWorkerAsk& ask) {
                                   .page_bytes = source.page_bytes(),
                                   .pages = {pages.begin(), pages.end()},
                                   .images = images};
-            encode({ask.envelope, chunk}, answer.envelope, answer.body);
+            sent += pages.size();
+            Envelope envelope = ask.envelope;
+            envelope.offset = last ? 1 + sent : 0;
+            encode({envelope, chunk}, answer.envelope, answer.body);
             return offer(std::move(answer));
         },
         ask.chunk_bytes);

@@ -202,7 +202,8 @@ struct SyncBegan {
 };
 struct SyncGotPages {
     SyncPages pages;
-    Frame frame = {};  // the caller's place for the owner of the images
+    std::optional<uint64_t> total = {};  // see SyncSink::got()
+    Frame frame = {};                    // the caller's place for the owner of the images
 };
 struct SyncComplete {
     SyncEnd end;

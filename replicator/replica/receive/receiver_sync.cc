@@ -131,7 +131,8 @@ void Receiver::State::sync_message(const ev::Received& event) {
         }
         asked->second -= pages->pages.size();
         if (pages->last) asks.erase(asked);
-        emit(act::SyncGotPages{*pages});
+        const uint64_t offset = event.envelope.offset;
+        emit(act::SyncGotPages{*pages, offset == 0 ? std::nullopt : std::optional(offset - 1)});
         ask_for_end();
     } else if (auto* end = std::get_if<SyncEnd>(&event.body)) {
         if (sync != SyncStep::ending) return;

@@ -482,3 +482,13 @@ TEST_CASE("page_source: an impossible ask is refused") {
     ask.count = 1u << 30;
     CHECK_FALSE(sync.source->answer(ask, nothing).ok());
 }
+
+TEST_CASE("sync: an answer that has lost a message is refused") {
+    Sync sync;
+    sync.primary.commit(blob_rows(1, 10, 300));
+    sync.begin();
+    REQUIRE(sync.sink->next_ask()->has_value());
+    const Bytes image(4096);
+    CHECK_FALSE(sync.sink->got({1, true, 4096, {2}, image}, 2).ok());
+    CHECK_FALSE(sync.sink->complete());
+}
