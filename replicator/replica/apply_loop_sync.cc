@@ -440,14 +440,17 @@ void ApplyLoop::handle(receiver_action::Compare& command) {
 // own log.
 void ApplyLoop::end_sync() {
     if (installed_) {
-        if (auto kept = shared_.keep_sync_log(); !kept) {
+        // The store thread may have kept the log already, and the paths may be another node's.
+        const Status kept =
+            has_lost_place_ ? refused("the directory was away") : shared_.keep_sync_log();
+        if (!kept) {
             note(NoteLevel::warning, "the next start finishes a sync",
                  {{"reason", kept.error().message}});
             stuck_ = true;
             return;
         }
-        apply_command::SyncLogKept kept;
-        handle(kept);
+        apply_command::SyncLogKept done;
+        handle(done);
     }
     sink_.reset();
     sync_reader_.reset();

@@ -245,6 +245,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
     if (at == end && shared.fsync_failed.load())
         return refused(shared.layout.db + " cannot be synced to its disk; check that disk");
     if (at == end) return std::move(shared.log);
+    if (shared.lost_sync.load()) return refused("the replica must start again first; repeat this");
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
                                     " and its log at " + to_string(end.position) +
                                     ": the replica cannot apply its log now, or needs a sync from "

@@ -415,8 +415,8 @@ class Groups(Lab):
 
     @contextlib.contextmanager
     def hanging_thread(self, node, name):
-        """One thread of the daemon stands still, as in a system call that does not return."""
-        thread = int(self.thread(node, name).name)
+        """One thread of the daemon stands still, as in a system call that does not return. No name: the main one."""
+        thread = int(self.thread(node, name).name) if name else self.nodes[node].pid
         if LIBC.ptrace(PTRACE_SEIZE, thread, None, None) != 0:
             raise Skipped('it must trace a thread')
         LIBC.ptrace(PTRACE_INTERRUPT, thread, None, None), os.waitpid(thread, 0)

@@ -120,11 +120,16 @@ def the_lazy_unmount_of_a_running_group_deletes_no_database(lab):
     lab.small_disk('a'), takes_no_database_for_deleted(lab, lambda: LIBC.umount2(b'a', MNT_DETACH))
 
 
-@case
-def a_replica_that_is_away_for_a_moment_of_its_sync_gets_every_page(lab):
-    os.mkdir('b'), create('a/x.db', 1, megabytes=12), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db')
+def pair_that_needs_a_sync(lab, megabytes):
+    """The primary is stopped, and all pages of its database have changed."""
+    os.mkdir('b'), create('a/x.db', 1, megabytes=megabytes), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db')
     lab.add('a/x.db', 'b'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1), lab.stop('a')
     run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000); INSERT INTO t VALUES(2)')
+
+
+@case
+def a_replica_that_is_away_for_a_moment_of_its_sync_gets_every_page(lab):
+    pair_that_needs_a_sync(lab, megabytes=12)
     written = lambda: int(open(f'/proc/{lab.nodes["b"].pid}/io').readlines()[1].split()[1])
     relay(lab, 'b', bytes_a_second=6e6), (before := written()), lab.serve('a', '--db', 'a/x.db')
     eventually(lambda: written() > before + 4_500_000), os.remove('b.sock')  # so that b can listen again
@@ -158,3 +163,14 @@ def the_move_of_a_running_groups_content_deletes_no_database(lab):
         os.mkdir('new'), [os.rename('a/' + name, 'new/' + name) for name in sorted(os.listdir('a'))]
     with lab.failing_disk(CALL_FAILS='waits'):  # the daemon's own check stands still meanwhile
         takes_no_database_for_deleted(lab, lambda: (os.symlink('0 wait:*/ship.lock', 'waits'), move(), time.sleep(1), os.remove('waits')))
+
+
+@case
+def a_replica_that_is_away_at_the_end_of_its_sync_starts_again(lab):
+    with lab.failing_disk(REMOVALS_HANG='hangs'):
+        pair_that_needs_a_sync(lab, megabytes=1)
+    os.symlink('base/moving', 'hangs'), lab.serve('a', '--db', 'a/x.db'), eventually(lambda: os.path.exists('hangs.seen'))
+    with lab.hanging_thread('b', None):
+        os.rename('b', 'away'), time.sleep(1.3), os.rename('away', 'b')  # longer than the apply thread's idle wait
+    os.remove('hangs'), eventually(lambda: 'starts again' in open('b.log').read())
+    run('a/x.db', 'INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
