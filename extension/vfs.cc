@@ -404,6 +404,9 @@ std::string why_other_name(const std::string& path) {
            "name, or mount the whole directory";
 }
 
+constexpr const char* kSetUpMeanwhile =
+    "the database was mounted or set up just now; open it again";
+
 std::string why_mark_stays(const std::string& path) {
     return path +
            " is marked read-only, and may be a replica or fenced under another name; to write, "
@@ -422,9 +425,11 @@ int open_unreplicated(const char* name, sqlite3_file* file, int flags, int* out_
         return SQLITE_OK;
     std::unique_ptr<DatabaseFile> refused;
     rc = guarded(SQLITE_CANTOPEN, [&] {
-        if (std::string why = why_other_name(name); !why.empty())
-            refused = refused_database(name, std::move(why));
-        if (!has_read_only_mark(file)) return SQLITE_OK;
+        // The file's directory may have been absent at the first look, as before a mount.
+        const bool is_new = database_for(name, flags) != nullptr;
+        std::string why = is_new ? kSetUpMeanwhile : why_other_name(name);
+        if (!why.empty()) refused = refused_database(name, std::move(why));
+        if (is_new || !has_read_only_mark(file)) return SQLITE_OK;
         if (may_have_other_name(name)) {
             log_with_code(SQLITE_WARNING, why_mark_stays(name));
         } else {
@@ -453,9 +458,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         return has_no_place ? SQLITE_CANTOPEN : SQLITE_OK;
     });
     if (rc != SQLITE_OK) return rc;
-    if (of_wal != nullptr) {
-        return open_wal_file(root_vfs(), name, file, flags, out_flags, *of_wal);
-    }
+    if (of_wal != nullptr) return open_wal_file(root_vfs(), name, file, flags, out_flags, *of_wal);
     if (out_flags != nullptr) *out_flags = flags;
     if (db != nullptr && !db->refusal.empty()) return open_refused(file, std::move(db));
     if (db != nullptr && db->is_copy) {

@@ -1,4 +1,5 @@
 """What is checked of a single database's place is checked of a group's databases, too."""
+import multiprocessing
 import shutil
 
 from groups import *
@@ -174,3 +175,18 @@ def a_replica_that_is_away_at_the_end_of_its_sync_starts_again(lab):
         os.rename('b', 'away'), time.sleep(1.3), os.rename('away', 'b')  # longer than the apply thread's idle wait
     os.remove('hangs'), eventually(lambda: 'starts again' in open('b.log').read())
     run('a/x.db', 'INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
+
+
+def comes_and_goes(folder):
+    for _ in range(300):
+        os.rename(folder, 'away'), time.sleep(0.002), os.rename('away', folder), time.sleep(0.002)
+
+
+@case
+def an_open_as_its_directory_arrives_erases_no_fence(lab):
+    create('a/x.db', 1), lab.cluster(), lab.must('fence', 'a'), lab.connect(':memory:'), lab.stop('a')
+    (mover := multiprocessing.Process(target=comes_and_goes, args=('a',))).start()
+    while mover.is_alive():
+        with contextlib.suppress(sqlite3.Error):
+            sqlite3.connect(f'file:{lab.folder}/a/x.db?mode=rw', uri=True).close()
+    assert is_read_only('a/x.db')
