@@ -408,7 +408,11 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
         .replace = arguments.replace,
         .has_config = !arguments.config.empty(),
         .stands_in = arguments.engine};
-    if (!arguments.engine) options.check_start = [&] { return check_http(settings); };
+    const auto check = [&] {
+        const Status whole = refuse_missed_settings(layout, settings);
+        return whole ? check_http(settings) : whole;
+    };
+    if (!arguments.engine) options.check_start = check;
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());
@@ -521,9 +525,8 @@ Result<int> serve(Arguments& arguments) {
         if (named) named = apply_config(arguments, ignored);
         if (!named) return fail(named.error(), kExitUsage);
     }
-    if (arguments.db.empty()) {
+    if (arguments.db.empty())
         return fail({Errc::invalid, "which database? give --db PATH (see --help)"}, kExitUsage);
-    }
     TANIST_TRY(check_boot_id());
     TANIST_TRY(enter_place(arguments.db));
     const Layout layout(arguments.db);
@@ -544,16 +547,14 @@ Result<int> serve(Arguments& arguments) {
         return std::move(closed).error().in(
             "the WAL stays; start tanistd before you copy or restore the file");
     }
-    if (!arguments.restore_only.empty()) {
+    if (!arguments.restore_only.empty())
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
-    }
     if (std::optional<Error> unfit = why_unfit(layout, node, arguments, *settings))
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
     if (node.role == Role::unknown) TANIST_TRY(check_http(*settings));
-    if (!arguments.engine) {
+    if (!arguments.engine)
         node = TANIST_TRY(prepare_service(
             layout, node, *settings, {arguments.witness, arguments.replace, arguments.patterns}));
-    }
     TANIST_TRY(leave_image_layer(layout, node.role, [](auto& group) { return list_files(group); }));
     std::optional<File> place;
     if (arguments.engine) {

@@ -190,3 +190,14 @@ def an_open_as_its_directory_arrives_erases_no_fence(lab):
         with contextlib.suppress(sqlite3.Error):
             sqlite3.connect(f'file:{lab.folder}/a/x.db?mode=rw', uri=True).close()
     assert is_read_only('a/x.db')
+
+
+@case
+def a_daemon_does_not_run_without_the_settings_that_come_during_its_start(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('b'), lab.set('b', apply_delay='1h')
+    os.rename('b/.group-tanist/tanist.toml', 'late'), os.symlink('0 wait:*/identity', 'waits')
+    with lab.failing_disk(CALL_FAILS='waits'):
+        started = beside(lab.refusal, '--db', 'b/', '--listen', lab.endpoint('b'))
+        eventually(lambda: os.path.islink('waits.seen'))
+    os.rename('late', 'b/.group-tanist/tanist.toml'), os.remove('waits')
+    assert 'has come during this start' in started.result()

@@ -133,4 +133,11 @@ Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Sett
                              : become_new_replica(layout, wanted.replaces, wanted.patterns);
 }
 
+Status refuse_missed_settings(const Layout& layout, const Settings& settings) {
+    if (settings.file_hash != 0) return ok_status();
+    const Result<Settings> file = read_settings(layout.settings());
+    if (file && file->file_hash == 0) return ok_status();
+    return Error{Errc::io, layout.settings() + " has come during this start; start tanistd again"};
+}
+
 }  // namespace tanist
