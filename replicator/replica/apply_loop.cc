@@ -196,7 +196,10 @@ Status ApplyLoop::refuse_foreign_database() {
 // From here on only a sync can continue, also after a restart. The file may be a copy with all its
 // commits, so the intent keeps their last point for TailCheck.
 Status ApplyLoop::begin_anew(const std::string& happened) {
-    if (has_lost_place()) return Error{Errc::io, shared_.layout.directory + " is away"};
+    if (!path_exists(shared_.layout.directory)) {
+        has_lost_place_ = true;
+        return Error{Errc::io, shared_.layout.directory + " is away"};
+    }
     TANIST_TRY(may_replace_file());
     shared_.control->applied_lsn.store(0);  // or tanist_wait would vouch for this file
     saved_at_.reset();

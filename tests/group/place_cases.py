@@ -201,3 +201,13 @@ def a_daemon_does_not_run_without_the_settings_that_come_during_its_start(lab):
         eventually(lambda: os.path.islink('waits.seen'))
     os.rename('late', 'b/.group-tanist/tanist.toml'), os.remove('waits')
     assert 'has come during this start' in started.result()
+
+
+@case
+def a_replica_without_its_control_file_remembers_an_outside_write(lab):
+    pair_that_needs_a_sync(lab, megabytes=3), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1, 2)
+    eventually(lambda: os.path.getsize('b/x.db-wal') == 0 or time.time() - os.path.getmtime('b/x.db') > 1.5)
+    run('a/x.db', 'INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
+    with lab.hanging_thread('b', 'apply'), open('b/x.db', 'r+b', 0) as file:
+        file.seek(4096 * 400 + 100), file.write(b'X' * 100), os.remove('b/x.db-tanist/control')
+    eventually(lambda: digest('a/x.db') == digest('b/x.db'))
