@@ -441,6 +441,7 @@ Settings default_settings(const std::string& db) {
 }
 
 Result<Settings> read_settings(const std::string& toml_path, Role role) {
+    const bool was_there = path_exists(toml_path);
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(toml_path));
     // The defaults would end the rule and the archive of the file that the link had.
     if (entries.empty() && !link_target(toml_path).empty() && !TANIST_TRY(is_there(toml_path)))
@@ -454,6 +455,7 @@ Result<Settings> read_settings(const std::string& toml_path, Role role) {
         settings.file_hash ^=
             static_cast<uint32_t>(hash64(view_of(entry.key + "=" + plain_text(entry.value))));
     }
+    settings.has_file = was_there || !entries.empty();
     settings.are_replicas_of_file = true;
     settings.in_file = std::make_shared<Settings>(settings);
     return settings;

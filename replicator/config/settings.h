@@ -98,6 +98,7 @@ struct Settings {
     std::chrono::milliseconds keep_removed = std::chrono::hours(1);
     // What tanist.toml had when it was read; null: it was not read. It may have changed since.
     std::shared_ptr<const Settings> in_file;
+    bool has_file = false;        // that file was there
     std::set<std::string> named;  // the keys of that file, also those with the default value
     uint32_t file_hash = 0;       // of the entries of that file, without kCommitSettings
     // The file archive-rule as it was read; nothing: it was not read.

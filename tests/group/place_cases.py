@@ -211,3 +211,12 @@ def a_replica_without_its_control_file_remembers_an_outside_write(lab):
     with lab.hanging_thread('b', 'apply'), open('b/x.db', 'r+b', 0) as file:
         file.seek(4096 * 400 + 100), file.write(b'X' * 100), os.remove('b/x.db-tanist/control')
     eventually(lambda: digest('a/x.db') == digest('b/x.db'))
+
+
+@case
+def a_start_that_waits_for_room_survives_an_edit_of_its_settings(lab):
+    lab.small_disk('b'), create('a/x.db', 1), lab.cluster(), lab.stop('b'), os.remove('b/.group-tanist/control')
+    with full_disk('b'):
+        lab.nodes['b'] = lab.spawn_on('b', [lab.build + '/tanistd', '--db', 'b/', '--listen', lab.endpoint('b')], 'b.log')
+        eventually(lambda: 'cannot begin yet' in open('b.log').read()), lab.set('b', log_bytes_max='64MiB')
+    run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)

@@ -134,9 +134,8 @@ Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Sett
 }
 
 Status refuse_missed_settings(const Layout& layout, const Settings& settings) {
-    if (settings.file_hash != 0) return ok_status();
-    const Result<Settings> file = read_settings(layout.settings());
-    if (file && file->file_hash == 0) return ok_status();
+    if (settings.has_file || TANIST_TRY(read_settings(layout.settings())).named.empty())
+        return ok_status();
     return Error{Errc::io, layout.settings() + " has come during this start; start tanistd again"};
 }
 

@@ -22,8 +22,8 @@ Result<NodeFile> find_served_node(const Layout& layout, const Settings& given,
 Result<NodeFile> prepare_service(const Layout& layout, NodeFile node, const Settings& settings,
                                  const NewNode& wanted);
 
-// Call this with ship.lock. io: the start has found no tanist.toml, and now there is one. The
-// node's disk may have been mounted meanwhile.
+// Call this with ship.lock. io: the start has found no tanist.toml, and now there is one with
+// settings. The node's disk may have been mounted meanwhile.
 Status refuse_missed_settings(const Layout& layout, const Settings& settings);
 
 }  // namespace tanist
