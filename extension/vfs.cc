@@ -404,9 +404,6 @@ std::string why_other_name(const std::string& path) {
            "name, or mount the whole directory";
 }
 
-constexpr const char* kSetUpMeanwhile =
-    "the database was mounted or set up just now; open it again";
-
 std::string why_mark_stays(const std::string& path) {
     return path +
            " is marked read-only, and may be a replica or fenced under another name; to write, "
@@ -426,10 +423,11 @@ int open_unreplicated(const char* name, sqlite3_file* file, int flags, int* out_
     std::unique_ptr<DatabaseFile> refused;
     rc = guarded(SQLITE_CANTOPEN, [&] {
         // The file's directory may have been absent at the first look, as before a mount.
-        const bool is_new = database_for(name, flags) != nullptr;
-        std::string why = is_new ? kSetUpMeanwhile : why_other_name(name);
+        const std::unique_ptr<DatabaseFile> late = database_for(name, flags);
+        std::string why = late ? late->refusal : why_other_name(name);
+        if (late && why.empty()) why = "the database was mounted or set up just now; open it again";
         if (!why.empty()) refused = refused_database(name, std::move(why));
-        if (is_new || !has_read_only_mark(file)) return SQLITE_OK;
+        if (late || !has_read_only_mark(file)) return SQLITE_OK;
         if (may_have_other_name(name)) {
             log_with_code(SQLITE_WARNING, why_mark_stays(name));
         } else {

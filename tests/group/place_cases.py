@@ -220,3 +220,11 @@ def a_start_that_waits_for_room_survives_an_edit_of_its_settings(lab):
         lab.nodes['b'] = lab.spawn_on('b', [lab.build + '/tanistd', '--db', 'b/', '--listen', lab.endpoint('b')], 'b.log')
         eventually(lambda: 'cannot begin yet' in open('b.log').read()), lab.set('b', log_bytes_max='64MiB')
     run('a/x.db', 'INSERT INTO t VALUES(2)'), shows('b/x.db', 1, 2)
+
+
+@case
+def the_second_look_of_an_open_keeps_its_reason(lab):
+    if os.geteuid() != 0:
+        raise Skipped('it must give files away')
+    os.makedirs('u/e.db-tanist'), os.chown('u', 1234, 1234), os.chown('u/e.db-tanist', 1234, 1234)
+    assert 'belongs to root' in why_not_opened(lab, 'u/e.db')
