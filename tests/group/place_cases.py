@@ -205,12 +205,15 @@ def a_daemon_does_not_run_without_the_settings_that_come_during_its_start(lab):
 
 @case
 def a_replica_without_its_control_file_remembers_an_outside_write(lab):
-    pair_that_needs_a_sync(lab, megabytes=3), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1, 2)
-    eventually(lambda: os.path.getsize('b/x.db-wal') == 0 or time.time() - os.path.getmtime('b/x.db') > 1.5)
-    run('a/x.db', 'INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3)
-    with lab.hanging_thread('b', 'apply'), open('b/x.db', 'r+b', 0) as file:
-        file.seek(4096 * 400 + 100), file.write(b'X' * 100), os.remove('b/x.db-tanist/control')
-    eventually(lambda: digest('a/x.db') == digest('b/x.db'))
+    os.mkdir('b'), create('a/x.db', 1, 2, megabytes=3), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db')
+    lab.add('a/x.db', 'b'), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1, 2)
+    time.sleep(1.5)  # the replica settles; without that, the case passes for another reason
+    run('a/x.db', 'INSERT INTO t VALUES(3)'), shows('b/x.db', 1, 2, 3), time.sleep(0.1)
+    with open('b/x.db', 'r+b') as file:
+        file.seek(4096 * 400 + 100), file.write(b'X' * 100)
+    os.remove('b/x.db-tanist/control'), eventually(lambda: 'connected' in open('b.log').read().partition('starts again')[2])
+    run('a/x.db', 'INSERT INTO t VALUES(4)'), shows('b/x.db', 1, 2, 3, 4)
+    assert digest('a/x.db') == digest('b/x.db')
 
 
 @case
@@ -226,5 +229,5 @@ def a_start_that_waits_for_room_survives_an_edit_of_its_settings(lab):
 def the_second_look_of_an_open_keeps_its_reason(lab):
     if os.geteuid() != 0:
         raise Skipped('it must give files away')
-    os.makedirs('u/e.db-tanist'), os.chown('u', 1234, 1234), os.chown('u/e.db-tanist', 1234, 1234)
+    os.chmod('.', 0o755), os.makedirs('u/e.db-tanist'), os.chown('u', 1234, 1234), os.chown('u/e.db-tanist', 1234, 1234)
     assert 'belongs to root' in why_not_opened(lab, 'u/e.db')
