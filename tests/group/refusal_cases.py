@@ -50,7 +50,7 @@ def a_refused_second_daemon_gives_no_consent_to_replace(lab):
 @case
 def init_names_the_way_back_for_a_replica_without_a_primary(lab):
     start(lab, 'a'), lab.stop('a')
-    assert 'remove ' + lab.folder + '/a/x.db-tanist' in lab.tanist('init', A, '--create')['error']['message']
+    assert f'move {lab.folder}/a/x.db-tanist away' in lab.tanist('init', A, '--create')['error']['message']
 
 
 @case
