@@ -13,7 +13,7 @@ bool has_handed_over(const Asked& node) {
     return node.is_last_primary && !node.said.votes && node.said.role == "replica";
 }
 
-// An incomplete answer has no lease, so it looks open even if the voters have closed it.
+// An incomplete answer has no lease, so a gate that the voters have closed looks open.
 bool takes_writes(const PolledStatus& said) { return said.open && !said.is_incomplete; }
 
 }  // namespace

@@ -275,7 +275,7 @@ void Packer::record_losses() {
 
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
 // So a damaged file's job waits until the packed state is saved. False: it must wait.
-// A small file gets no thread. Thousands may wait for one, and each would keep its job meanwhile.
+// A small file gets no thread. Otherwise thousands would wait for threads, and keep their jobs.
 Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     const PackedFile& packed = work.job->file();
     const bool is_small = !work.job->is_long() &&

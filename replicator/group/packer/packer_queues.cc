@@ -1,4 +1,4 @@
-// Which files a round looks at. Thousands may have changed, and a round has time for a few hundred.
+// This file chooses a round's files. Thousands may have changed, and a round has time for hundreds.
 // So each Work is in one of three states, and a round walks only the active ones:
 //
 //   active   it was just touched or stepped, or has a job, a connection, a thread or a request
