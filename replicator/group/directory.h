@@ -110,6 +110,11 @@ class DirectoryWatch {
     bool take(std::vector<Change>& changes);
     // False: a parent of a listed directory was replaced, which no event reports. List them again.
     bool is_in_place() const;
+    // The directory that list() has found under this name. Zeros: that call has failed.
+    FileId listed_id(const std::string& directory) const {
+        const auto found = listed_.find(directory);
+        return found == listed_.end() ? FileId() : found->second;
+    }
     // Asks the file system only if listing and events do not exclude it. If the answer is false and
     // out of date, a later take() has this name, or fails.
     bool has_wal(const std::string& name) const;

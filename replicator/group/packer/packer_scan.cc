@@ -121,17 +121,20 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
     return ok_status();
 }
 
-// A watch does not report the rename of a parent directory.
+// A watch reports neither a mount nor the rename of a parent directory. A group may have thousands
+// of directories, so only those are identified that are not the listed ones.
 void Packer::compare_directories() {
     std::vector<Lookups::Lookup> lookups;
     for (const std::string& directory : watch_.patterns().directories()) {
         if (directory.empty() || ledger_.problems().contains("./" + directory)) continue;
-        lookups.push_back({directory, [this, directory]() -> Worker::Then {
-                               return [this, directory, found = identify(layout_, directory)] {
-                                   if (!check_directory(directory, found))
-                                       unlisted_.insert(directory);
-                               };
-                           }});
+        const auto compare = [this, directory, id = watch_.listed_id(directory)]() -> Worker::Then {
+            const Result<FileStat> now = stat_path(layout_.path_of(directory));
+            if (now && now->id() == id) return {};
+            return [this, directory, found = identify(layout_, directory)] {
+                if (!check_directory(directory, found)) unlisted_.insert(directory);
+            };
+        };
+        lookups.push_back({directory, compare});
     }
     lookups_.run(std::move(lookups));
 }
