@@ -20,13 +20,13 @@ Result<HardStateStore> HardStateStore::open(const std::string& directory, const 
                                             bool member_before, Epoch log_epoch) {
     HardStateStore store;
     store.directory_ = directory;
-    Bytes token = TANIST_TRY(read_if_there(directory + "/token", kTokenFileBytesMax));
+    Bytes token = TANIST_TRY(read_state_file(directory + "/token", kTokenFileBytesMax));
     Result<Token> read = read_token_file(token);
     if (!read && read.error().code == Errc::version)
         return std::move(read).error().in(directory + "/token");
     const std::string path = directory + "/ballot";
     TANIST_TRY(sync_file_and_name(path));
-    Bytes bytes = TANIST_TRY(read_if_there(path, kHardStateFileBytes));
+    Bytes bytes = TANIST_TRY(read_state_file(path, kHardStateFileBytes));
     const PastEvidence past{member_before, log_epoch, read ? read->epoch() : Epoch(0)};
     Result<LoadedHardState> loaded = judge_hard_state_file(bytes, self, past);
     if (!loaded.ok()) return std::move(loaded).error().in(path);

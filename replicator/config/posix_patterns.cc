@@ -252,13 +252,13 @@ std::string say_names(const NameSet& names) {
 }
 
 Result<NameSet> read_names(const std::string& path) {
-    const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
+    const Bytes text = TANIST_TRY(read_state_file(path, kNamesBytesMax));
     const std::vector<std::string> lines = split_lines({text.begin(), text.end()});
     return NameSet(lines.begin(), lines.end());
 }
 
 Result<bool> is_among_names(const std::string& path, const std::string& name) {
-    return has_line(TANIST_TRY(read_if_there(path, kNamesBytesMax)), name);
+    return has_line(TANIST_TRY(read_state_file(path, kNamesBytesMax)), name);
 }
 
 Result<NameSet> read_behind(const Layout& group) {
@@ -269,8 +269,7 @@ Result<NameSet> read_behind(const Layout& group) {
 
 Result<NameSet> read_whole_names(const std::string& path, const std::string& remedy) {
     const Result<Bytes> text = read_file(path, kNamesBytesMax);
-    if (!text && text.error().code == Errc::not_found) return NameSet();
-    if (!text) return text.error();
+    if (!text) return empty_if_absent<NameSet>(path, text.error());
     if (!has_whole_lines(*text)) return corrupt(path + " is damaged; " + remedy);
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     return NameSet(lines.begin(), lines.end());

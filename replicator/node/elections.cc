@@ -36,7 +36,7 @@ bool is_answer_of(const Member& member, const PolledStatus& said) {
 
 Status Elections::open(const NodeKey& self) {
     self_ = self;
-    log_is_suspect_ = path_exists(site_.layout.suspect());
+    log_is_suspect_ = TANIST_TRY(has_state_file(site_.layout.suspect()));
     set_back_in_ = TANIST_TRY(read_set_back(site_.layout)).value;
     may_be_deposed_ = !is_missing_or_empty(site_.layout.forgot_voters());
     // A killed daemon may have left a control block that shows a primary with an open gate.
@@ -172,7 +172,8 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
     if (received != nullptr) site_.host.epoch_guard().begin();
     manual() ? stop(false) : stop_for_new_list();
     if (was_manual) TANIST_TRY(remove_hard_state(site_.layout));
-    if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(config, founder));
+    if (!TANIST_TRY(has_state_file(site_.layout.directory + "/ballot")))
+        TANIST_TRY(begin_voting(config, founder));
     if (received == nullptr) {
         TANIST_TRY(store_voters(site_.layout, config));
     } else {

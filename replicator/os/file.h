@@ -189,6 +189,29 @@ Result<Bytes> read_if_there(const std::string& path, uint64_t bytes_max);
 Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max);
 Result<std::vector<std::string>> read_lines(const std::string& path);  // of a file in /proc
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);
+
+// The absence of a node's state file is a fact, such as "not held" or "has not voted". But its
+// directory may be away for a moment, during a rename or a mount. The next three then fail with io.
+//
+// Call this after a lookup of `path` has failed. Returns T() only if the directory lacks that file.
+template <typename T>
+Result<T> empty_if_absent(const std::string& path, const Error& failure) {
+    if (failure.code != Errc::not_found) return failure;
+    if (TANIST_TRY(is_there(directory_of(path)))) return T();
+    return Error{Errc::io, directory_of(path) + " is not there; put it back, or mount its disk"};
+}
+
+inline Result<bool> has_state_file(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    return found ? true : empty_if_absent<bool>(path, found.error());
+}
+
+// An absent file has no bytes. Further errors: those of read_file().
+inline Result<Bytes> read_state_file(const std::string& path, uint64_t bytes_max) {
+    Result<Bytes> bytes = read_file(path, bytes_max);
+    return bytes ? bytes : empty_if_absent<Bytes>(path, bytes.error());
+}
+
 // Readers see either the old content or the new one, also after a power failure.
 // unknown_outcome: they see the new one, but it may not be durable.
 Status replace_file(const std::string& path, ByteView content);

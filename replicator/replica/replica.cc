@@ -27,9 +27,9 @@ constexpr Nanos kHoldPoll = 1ms;
 // A replica creates its intent before it joins a group. Only the first install writes its first
 // slot, which a power cut may tear. The recent pages are saved after that.
 Result<bool> intent_is_lost(const Layout& layout) {
-    const Result<FileStat> file = stat_path(layout.intent());
-    if (!file) return file.error().code == Errc::not_found ? Result<bool>(true) : file.error();
-    const bool was_written = file->bytes != 0 || path_exists(layout.recent_pages());
+    if (!TANIST_TRY(has_state_file(layout.intent()))) return true;
+    const bool was_written =
+        TANIST_TRY(stat_path(layout.intent())).bytes != 0 || path_exists(layout.recent_pages());
     if (!was_written || read_install_plan(layout.base())) return false;
     const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     return !last;

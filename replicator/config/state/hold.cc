@@ -4,10 +4,7 @@
 
 namespace tanist {
 
-Result<bool> is_held(const Layout& layout) {
-    const FileStat file = TANIST_TRY(stat_if_there(layout.hold()));
-    return file.inode != 0;
-}
+Result<bool> is_held(const Layout& layout) { return has_state_file(layout.hold()); }
 
 Status keep_held(const Layout& layout, bool held) {
     // An empty file needs no room, and a replica that lags may well fill its disk.

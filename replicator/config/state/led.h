@@ -10,8 +10,8 @@ namespace tanist {
 
 // Zero: none. Errors: corrupt, and those of read_file().
 inline Result<Epoch> read_led(const Layout& layout) {
-    if (!TANIST_TRY(is_there(layout.led()))) return Epoch(0);
-    const Bytes bytes = TANIST_TRY(read_if_there(layout.led(), 4096));
+    if (!TANIST_TRY(has_state_file(layout.led()))) return Epoch(0);
+    const Bytes bytes = TANIST_TRY(read_file(layout.led(), 4096));
     if (bytes.size() != sizeof(uint64_t))
         return corrupt(layout.led() + " is damaged; back the database up, and remove that file");
     return Epoch(ByteReader(bytes).u64());

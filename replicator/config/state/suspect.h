@@ -12,9 +12,9 @@
 namespace tanist {
 
 // Zero: the node was not set back. A damaged file may have named any epoch, so it stands for the
-// highest one. Errors: those of read_file().
+// highest one. Errors: those of read_state_file().
 inline Result<Epoch> read_set_back(const Layout& layout) {
-    const Bytes bytes = TANIST_TRY(read_if_there(layout.suspect(), 4096));
+    const Bytes bytes = TANIST_TRY(read_state_file(layout.suspect(), 4096));
     if (bytes.empty()) return Epoch(0);
     return Epoch(bytes.size() == sizeof(uint64_t) ? ByteReader(bytes).u64() : UINT64_MAX);
 }

@@ -89,7 +89,7 @@ Status Packer::start(Gate gate) {
 }
 
 Status Packer::take_files_over() {
-    const bool is_promoted = TANIST_TRY(is_there(layout_.follows()));
+    const bool is_promoted = TANIST_TRY(has_state_file(layout_.follows()));
     if (is_promoted) {
         TANIST_TRY(write_names(layout_.unsaved(), {}));  // the files get those states back
         TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());

@@ -15,10 +15,11 @@ Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
                                                            const NodeKey& self) {
     auto store = TANIST_TRY(failover::HardStateStore::open(layout.directory, self, true, Epoch(0)));
     const auto& hard_state = store.found().hard_state;
-    if (hard_state ? hard_state->config.manual() : !path_exists(layout.promise()))
+    if (hard_state ? hard_state->config.manual() : !TANIST_TRY(has_state_file(layout.promise())))
         return std::optional<failover::Config>();
     if (hard_state && hard_state->serial > 1) return std::optional(hard_state->config);
-    if (path_exists(layout.directory + "/token")) return std::optional(failover::Config{});
+    if (TANIST_TRY(has_state_file(layout.directory + "/token")))
+        return std::optional(failover::Config{});
     return std::optional<failover::Config>();
 }
 

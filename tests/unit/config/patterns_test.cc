@@ -19,3 +19,13 @@ TEST_CASE("patterns: a remembered list of files that are behind does not hide th
     REQUIRE(write_names(group.behind(), {"b.db"}).ok());
     CHECK(follows_pack(group, "b.db", &lacked_in));
 }
+
+TEST_CASE("patterns: a list is empty only if its directory is there and lacks it") {
+    TempDir folder;
+    const Layout group(folder.root() + Layout::kPack);
+    CHECK_FALSE(read_behind(group).ok());
+    CHECK_FALSE(read_names(group.doubted()).ok());
+    REQUIRE(make_directory(group.directory).ok());
+    CHECK(read_behind(group)->empty());
+    CHECK(read_names(group.doubted())->empty());
+}

@@ -72,3 +72,9 @@ TEST_CASE("ballot_store: a damaged token is as good as none, the ballot stands")
     CHECK_FALSE(again->found().token.has_value());
     CHECK(again->found().condition == HardStateCondition::good);
 }
+
+TEST_CASE("ballot_store: a directory that is away proves no lost vote and no fresh voter") {
+    const TempDir dir;
+    for (const bool member_before : {false, true})
+        CHECK_FALSE(HardStateStore::open(dir.root() + "/away", key_of(0), member_before, {}).ok());
+}
