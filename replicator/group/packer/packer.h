@@ -275,6 +275,7 @@ class Packer {
     void wait_for_disk(const std::string& name, Work& work, Instant since);
     Status check_reads(Nanos longest) const;
     // packer_gate.cc
+    bool is_excused(const std::string& name, const Work& work) const;
     static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);

@@ -72,6 +72,15 @@ Status Packer::may_drain() {
     return refuse_unpacked_commits();
 }
 
+// A switchover or a fence does not wait for a damaged file, which may be its reason. The pack has
+// all commits of a file that is behind.
+bool Packer::is_excused(const std::string& name, const Work& work) const {
+    const Errc code = work.failure.code;
+    const bool is_damaged = code == Errc::invalid || code == Errc::corrupt ||
+                            (code == Errc::io && ledger_.get(name).tag == 0);
+    return behind_.contains(name) || (!work.job && work.failing_since.ns != 0 && is_damaged);
+}
+
 // A writer reads `writers_wait` under its WRITE lock. So every writer that has not seen the word
 // has a wal-index by now, and has finished when the packer holds that lock.
 Status Packer::drain(Nanos patience) {
@@ -96,12 +105,8 @@ Status Packer::drain(Nanos patience) {
     // An earlier failure excuses no file.
     for (auto& [name, work] : work_) touch(name).failing_since = {};
     const auto holds_up = [this](const auto& one) {
-        const Work& work = one.second;
-        const bool is_damaged = work.failure.code == Errc::invalid ||
-                                work.failure.code == Errc::corrupt ||
-                                (work.failure.code == Errc::io && ledger_.get(one.first).tag == 0);
-        if (behind_.contains(one.first)) return false;
-        return work.job || (work.changed && !(work.failing_since.ns != 0 && is_damaged));
+        const auto& [name, work] = one;
+        return !is_excused(name, work) && (work.job || work.changed);
     };
     for (listen();; pause_for(std::min<Nanos>(until_due(), 1ms))) {
         long_steps_.hurry(boot_now());
@@ -156,12 +161,16 @@ Status Packer::set_writable(bool writable) {
     return ok_status();
 }
 
-// As in a switchover, a damaged file does not count. The status reports that file.
 Status Packer::close_gate(Nanos patience) {
     if (Status packed = flush(patience); !packed && packed.error().code == Errc::busy)
         return packed;
     const auto lock = enter();
     if (gate_ != Gate::closed) TANIST_TRY(refuse_unpacked_commits());
+    for (const auto& [name, work] : work_) {
+        const bool is_unpacked = work.pending_since.ns != 0 && work.failing_since.ns != 0;
+        if (gate_ != Gate::closed && is_unpacked && !is_excused(name, work))
+            return Error{Errc::busy, work.failure.message};
+    }
     gate_ = Gate::closed;
     clear_work();
     pack_.reset();
