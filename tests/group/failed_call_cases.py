@@ -9,6 +9,7 @@ import unlisted_cases
 from bad_block_cases import says, spoil
 from groups import *
 from sync_cases import A, B, set_up, start
+from verify_cases import change_unseen
 from voter_cases import elect
 from waiting_cases import three_nodes
 
@@ -460,3 +461,31 @@ def a_command_fails_if_its_output_is_not_written(lab):
     create(A), lab.must('init', A)
     done = subprocess.run([lab.build + '/tanist', 'keys', 'show', A], stdout=open('/dev/full', 'w'), stderr=subprocess.PIPE, text=True)
     assert done.returncode == 1 and 'output was not written' in done.stderr, done
+
+
+def start_after_a_difference(lab, spoil_start):
+    with change_unseen(lab, 8188):
+        eventually(lambda: 'x.db differed from the pack' in lab.problems('a'))
+    lab.stop('a'), run(A, 'INSERT INTO ballast VALUES(1)'), spoil_start()
+    try:
+        with lab.failing_disk(CALL_FAILS='fails'):
+            lab.start('a')
+    except AssertionError:  # the start may fail, and the service manager repeats it
+        lab.start('a')
+    shows(B, 'evil')
+    assert removed('b') == [['good']]
+
+
+@case
+def replicas_keep_a_differing_file_although_a_start_fails_to_open_the_ledger(lab):
+    start_after_a_difference(lab, lambda: os.symlink('1 open:*/ledger', 'fails'))
+
+
+@case
+def replicas_keep_a_differing_file_although_a_start_fails_to_open_its_list(lab):
+    start_after_a_difference(lab, lambda: os.symlink('1 open:*/differing', 'fails'))
+
+
+@case
+def replicas_keep_a_differing_file_although_the_ledger_is_lost(lab):
+    start_after_a_difference(lab, lambda: os.remove('a/.group-tanist/ledger'))

@@ -43,7 +43,7 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     allow_many_descriptors();
-    resume_comparison();
+    comparison_.resume(ledger_.names());
     const std::string extra = watch_.patterns().first_missing_in(configured);
     if (extra.empty() || configured == Patterns()) return;
     const std::string sentence =
@@ -93,8 +93,12 @@ Status Packer::take_files_over() {
     if (is_promoted) {
         TANIST_TRY(write_names(layout_.unsaved(), {}));  // the files get those states back
         TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
-        ledger_ = Ledger(layout_);
     }
+    if (is_promoted || !ledger_.loaded()) ledger_ = Ledger(layout_);
+    // A ledger that the disk has lost counts as none. Another one may show restores and losses.
+    if (const Status loaded = ledger_.loaded(); !loaded && !is_damage(loaded.error()))
+        return loaded;
+    TANIST_TRY(recall_differing());
     const Result<NameSet> behind = read_behind(layout_);
     const Result<NameSet> directories = read_names(layout_.directories());
     if (!behind || !directories) return behind ? directories.error() : behind.error();

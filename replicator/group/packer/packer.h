@@ -216,7 +216,7 @@ class Packer {
     Status take_backlog();
     void prefetch_backlog();
     void compare_stamps();
-    void resume_comparison();
+    Status recall_differing();
     void keep_doubts(const std::map<std::string, std::string>& new_names);
     void keep_comparison();
     Nanos compare_pages();  // returns the time until its next step
@@ -366,7 +366,7 @@ class Packer {
     Lookups lookups_{layout_, worker_};
     std::future<Worker::Then> overdue_comparison_;  // has the last of `compared_views_`
     NameSet unrecorded_;                 // they differ, and Layout::differing() lacks them
-    std::set<int64_t> differing_lives_;  // of the files that differ; see resume_comparison()
+    std::set<int64_t> differing_lives_;  // of the files that differ; see recall_differing()
     std::thread thread_;
 };
 

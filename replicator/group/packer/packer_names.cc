@@ -236,11 +236,14 @@ void Packer::compared(const ComparisonQueue::Turn& turn, uint32_t pages,
 
 // The difference travels when the file is read whole, and the replicas must then keep a copy. That
 // gives the file another life, so it happens once.
-void Packer::resume_comparison() {
-    comparison_.resume(ledger_.names());
-    const Result<NameSet> names = read_names(layout_.differing());
-    for (const std::string& name : names ? *names : NameSet())
-        differing_lives_.insert(ledger_.get(name).life);
+Status Packer::recall_differing() {
+    const NameSet names = TANIST_TRY(read_names(layout_.differing()));
+    if (names.empty()) return ok_status();
+    const std::shared_ptr<Pack> pack = TANIST_TRY(Pack::open_to_read(api_, layout_.db));
+    for (const std::string& name : names) {
+        if (const auto packed = TANIST_TRY(pack->find(name))) differing_lives_.insert(packed->life);
+    }
+    return ok_status();
 }
 
 // Runs between the rounds. The next round meets any error of the pack, and reports it.
