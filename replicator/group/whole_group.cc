@@ -237,6 +237,14 @@ Status check_pack(const SqliteApi& api, const std::string& path) {
                      "; let a replica take over, or move that file away and run tanist init"};
 }
 
+Result<bool> has_pack(const SqliteApi& api, const std::string& path) {
+    const Status usable = check_pack(api, path);
+    if (usable) return true;
+    const bool is_lost = is_damage(usable.error()) || usable.error().code == Errc::version ||
+                         is_missing_or_empty(path);
+    return is_lost ? Result<bool>(false) : usable.error();
+}
+
 // A cut or older file would delete databases from the replicas. So a pattern leaves the pack only
 // if an operator has dropped it.
 Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout) {

@@ -18,6 +18,8 @@ Result<std::vector<std::string>> list_files(const Layout& layout, std::string_vi
 Status make_pack(const SqliteApi& api, const Layout& layout);
 // invalid: it is missing. version: it is some other database.
 Status check_pack(const SqliteApi& api, const std::string& path);
+// False: the file is missing, empty, damaged or no pack. An error says nothing about the pack.
+Result<bool> has_pack(const SqliteApi& api, const std::string& path);
 // Returns the file's patterns and the pack's patterns that were not dropped, and writes the file.
 // If that file is lost or damaged, or the node was just promoted, only the pack's patterns count.
 Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout);

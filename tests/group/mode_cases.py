@@ -124,3 +124,27 @@ def a_pod_is_known_without_its_environment(lab):
         raise Skipped('it must mount a file')
     subprocess.run(['unshare', '-m', 'env', '-i', '/bin/sh', '-c', f'mount --bind hosts /etc/hosts && {lab.build}/tanist init a'],
                    check=True, stdout=subprocess.DEVNULL)
+
+
+def diverge_held_replica(lab):
+    """Only the log of c has the row 2. No daemon runs."""
+    create(A, 1), lab.cluster('abc'), lab.must('hold', 'c'), lab.kill('b')
+    insert(db := lab.waiting(A), 2), db.close(), lab.kill('a'), lab.stop('c')
+    lab.start('b'), lab.fail_over(), lab.stop('b')
+
+
+@case_of_nobody
+def a_replica_that_cannot_open_its_pack_keeps_its_diverged_commits(lab):
+    diverge_held_replica(lab), lab.start('c')
+    eventually(lambda: os.path.realpath('c/.group') in lab.open_files('c')), os.chmod('c/.group', 0), lab.start('b')
+    eventually(lambda: 'diverged commits' in open('c.log').read())
+    assert 'diverged commits are not saved' in open('c.log').read()
+
+
+@case_of_nobody
+def a_deletion_that_keeps_failing_leaves_one_copy_in_the_end(lab):
+    os.mkdir('a/s', 0o700), create('a/s/x.db', 1), lab.must('init', 'a', '--pattern', 's/*.db'), lab.cluster()
+    shows('b/s/x.db', 1), os.chmod('b/s', 0o500), os.remove('a/s/x.db')
+    eventually(lambda: 'x.db' in str(lab.databases('b')['problems'])), os.chmod('b/s', 0o700)
+    eventually(lambda: not os.path.exists('b/s/x.db'))
+    assert removed('b') == [[1]]

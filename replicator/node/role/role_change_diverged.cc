@@ -71,7 +71,8 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
     // All logs share the point before the first record, so that point says nothing about later
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};
-    const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
+    const bool has_files =
+        site_.layout.is_group() && TANIST_TRY(has_pack(site_.api, site_.layout.db));
     if (site_.layout.is_group() && !has_files) TANIST_TRY(doubt_files(site_.layout));
     const auto copy_complete = [&](const std::string& path) {
         return copy_at_log_end(site_.api, site_.layout, *log, path);
