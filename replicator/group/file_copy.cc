@@ -515,12 +515,8 @@ Status FileCopy::set_aside(const std::string& folder, bool is_replaced) {
     static_cast<void>(sync_database(path_));
     const bool is_locked = is_locked_by_program(path_);
     const bool is_idle = !is_locked && is_open_by_program(path_);
-    if (!is_idle || !is_being_written(path_) || !move_from_idle_writers(path_, to)) {
-        if (Status moved = move_with_wal(path_, to); !moved) {
-            static_cast<void>(remove_path(to + "-wal"));  // the next try has another name
-            return moved;
-        }
-    }
+    if (!is_idle || !is_being_written(path_) || !move_from_idle_writers(path_, to))
+        TANIST_TRY(move_with_wal(path_, to));
     // A file that did not come from the pack may lack the mark, so its program can still write.
     if (is_idle || (is_locked && (is_replaced || doubted_)))
         report_former_file(layout_, name_ + (is_replaced ? " is a new file" : " was set aside"));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cerrno>
 #include <filesystem>
 #include <map>
 #include <utility>
@@ -78,6 +79,11 @@ Status link_or_copy(const std::string& from, const std::string& to) {
     return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
 }
 
+// A file that stays only takes room.
+void remove_copy(const std::string& path) {
+    if (remove_path(path)) static_cast<void>(remove_path(path + "-wal"));
+}
+
 // A connection that is in no transaction finds no database. If a later WAL brings a page 1, the old
 // pages must be gone, too.
 Status empty_in_place(File& file) {
@@ -117,8 +123,7 @@ bool move_from_idle_writers(const std::string& from, const std::string& to) {
         std::filesystem::hard_link_count(from, failed) != 1 ||
         !link_or_copy(from + "-wal", to + "-wal") || !remove_path(from)) {
         if (copied && !path_exists(from)) return true;  // the copy is the only one now
-        static_cast<void>(remove_path(to + "-wal"));
-        static_cast<void>(remove_path(to));
+        remove_copy(to);
         return false;
     }
     if (sync_directory(directory_of(from))) static_cast<void>(empty_in_place(*file));
@@ -126,11 +131,18 @@ bool move_from_idle_writers(const std::string& from, const std::string& to) {
 }
 
 Status move_with_wal(const std::string& from, const std::string& to) {
-    TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
-    if (rename_path(from, to)) return ok_status();
-    TANIST_TRY(link_or_copy(from, to));  // a copy removes the WAL of its name
-    if (!path_exists(to + "-wal")) TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
-    return remove_path(from);
+    const auto move = [&]() -> Status {
+        TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
+        const Status renamed = rename_path(from, to);
+        if (renamed || renamed.error().os_code != EXDEV) return renamed;
+        TANIST_TRY(link_or_copy(from, to));  // a copy removes the WAL of its name
+        if (!path_exists(to + "-wal")) TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
+        return remove_path(from);
+    };
+    const Status moved = move();
+    // The next try has another name. If `from` may be gone, `to` may be the only copy.
+    if (!moved && (stat_path(from) || !path_exists(to))) remove_copy(to);
+    return moved;
 }
 
 void report_former_file(const Layout& layout, const std::string& happened) {

@@ -17,6 +17,7 @@ Status write_new_file(const std::string& path, bool synced,
                       const std::function<Status(File&)>& fill);
 std::string unfinished_path(const std::string& path);
 // After a kill at any step, the database has its WAL beside it. The WAL also stays at `from`.
+// A failure leaves no second copy.
 Status move_with_wal(const std::string& from, const std::string& to);
 // The same for a file that programs have open for writing, without a lock. Their next statement
 // would join it to the WAL of the next database of that name. So `to` is a copy, and the file that
