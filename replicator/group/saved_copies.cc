@@ -4,7 +4,7 @@
 #include <bit>
 #include <cerrno>
 #include <filesystem>
-#include <map>
+#include <set>
 #include <utility>
 
 #include "replicator/group/file_view.h"
@@ -22,11 +22,6 @@ constexpr uint64_t kLogSpareBytes = 32u << 20;
 constexpr size_t kCopyStepBytes = 1u << 20;
 constexpr size_t kTimeDigits = 19;  // of the nanoseconds since 1970
 
-const int64_t kBootedUnixNs = unix_now_ns() - boot_now().ns;
-
-// The wall clock without the steps since the start of this process.
-int64_t unstepped_unix_ns() { return kBootedUnixNs + boot_now().ns; }
-
 // An operator may put other files into the folder, or give a copy another name to keep it.
 bool is_dated_copy(const std::string& file) {
     return file.find_first_not_of("0123456789") == kTimeDigits &&
@@ -34,12 +29,8 @@ bool is_dated_copy(const std::string& file) {
            !file.ends_with("-shm");
 }
 
-// A machine may boot in 1970, and get the right time after it has made a copy.
-bool is_younger_than(const std::string& dated_name, Nanos keep) {
-    const int64_t made_ns = std::atoll(dated_name.c_str());
-    return Nanos(unix_now_ns() - made_ns) < keep ||
-           std::chrono::abs(Nanos(unstepped_unix_ns() - made_ns)) < keep;
-}
+// When this machine has booted, by the present wall clock.
+int64_t booted_unix_ns() { return unix_now_ns() - boot_now().ns; }
 
 // The length of the directory tells s/x.db from s%x.db. Escapes could make the name too long.
 std::string undated_name(const std::string& name) {
@@ -200,26 +191,46 @@ std::string name_of_copy(const std::string& path) {
     return name;
 }
 
+RemovedCopies::RemovedCopies(Layout layout)
+    : layout_(std::move(layout)), booted_unix_ns_(booted_unix_ns()) {}
+
+// The wall clock may step at any time, so a copy's date is read only once. If the clock has stepped
+// since the last look, that date has two readings. The later one counts, unless it is in the
+// future.
+void RemovedCopies::date(const std::vector<std::string>& files) {
+    const int64_t now_ns = booted_unix_ns(), before_ns = std::exchange(booted_unix_ns_, now_ns);
+    const auto read_date = [&](const std::string& file) {
+        const int64_t date_ns = std::min<int64_t>(std::atoll(file.c_str()), INT64_MAX / 2);
+        const Instant later{date_ns - std::min(before_ns, now_ns)};
+        const Instant earlier{date_ns - std::max(before_ns, now_ns)};
+        return std::min(later <= boot_now() + 1s ? later : earlier, boot_now());
+    };
+    std::map<std::string, Instant> made;
+    for (const std::string& file : files) {
+        if (is_dated_copy(file)) made[file] = made_.contains(file) ? made_[file] : read_date(file);
+    }
+    made_ = std::move(made);
+}
+
 // A file that is replaced all the time must not fill the disk. So if the copies take more than is
 // free, only the oldest and the newest of each name stay.
-Status delete_removed(const Layout& layout, Nanos keep) {
-    const Result<std::vector<std::string>> files = list_directory(layout.removed());
-    std::map<std::string, NameSet> copies;
-    for (const std::string& file : files ? *files : std::vector<std::string>()) {
-        if (is_dated_copy(file)) copies[file.substr(kTimeDigits + 1)].insert(file);
-    }
+Status RemovedCopies::delete_older_than(Nanos keep) {
+    const Result<std::vector<std::string>> files = list_directory(layout_.removed());
+    date(files ? *files : std::vector<std::string>());
+    std::map<std::string, std::set<std::pair<Instant, std::string>>> copies;
+    for (const auto& [file, made] : made_) copies[file.substr(kTimeDigits + 1)].emplace(made, file);
     const bool has_spare =
         std::ranges::any_of(copies, [](auto& one) { return one.second.size() > 2; });
-    const bool has_room = !has_spare || !takes_more_than_is_free(layout, *files);
+    const bool has_room = !has_spare || !takes_more_than_is_free(layout_, *files);
     Status outcome = ok_status();
     for (const auto& [name, dated] : copies) {
         bool has_oldest = false;
-        for (const std::string& file : dated) {
-            if (is_younger_than(file, keep) &&
-                (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
+        for (const auto& [made, file] : dated) {
+            if (boot_now() - made < keep &&
+                (has_room || !std::exchange(has_oldest, true) || file == dated.rbegin()->second))
                 continue;
-            Status deleted = remove_wal_of(layout.removed() + "/" + file);
-            if (deleted) deleted = remove_path(layout.removed() + "/" + file);
+            Status deleted = remove_wal_of(layout_.removed() + "/" + file);
+            if (deleted) deleted = remove_path(layout_.removed() + "/" + file);
             if (!deleted) outcome = deleted;
             if (deleted) note(NoteLevel::info, "a saved copy has expired", {{"file", file}});
         }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "replicator/base/instant.h"
@@ -32,9 +33,21 @@ std::string flat_name(std::string name);  // as in such a path: % for each slash
 bool is_copy_of(const std::string& path, const std::string& name);  // for such a path
 // The name in such a path. Of an earlier version's copy, it has % for each slash.
 std::string name_of_copy(const std::string& path);
-// Deletes the copies in Layout::removed() that are older than `keep`. Returns the last failure.
-Status delete_removed(const Layout& layout, Nanos keep);
 // Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.
 void delete_unfinished_copies(const Layout& layout);
+
+// Lets the copies in Layout::removed() expire. One thread at a time.
+class RemovedCopies {
+  public:
+    explicit RemovedCopies(Layout layout);
+    Status delete_older_than(Nanos keep);  // returns the last failure
+
+  private:
+    void date(const std::vector<std::string>& files);
+
+    const Layout layout_;
+    int64_t booted_unix_ns_;               // at the last look
+    std::map<std::string, Instant> made_;  // by the name of the copy
+};
 
 }  // namespace tanist

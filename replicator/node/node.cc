@@ -8,7 +8,6 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/primary_endpoint.h"
-#include "replicator/group/saved_copies.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/log_key.h"
@@ -494,7 +493,7 @@ void Node::wait_finished(int wake_fd) {
 
 // The deletion of a large file takes long, and no commit waits for this thread.
 void Node::delete_old_copies(Nanos keep) {
-    const Status deleted = delete_removed(layout_, keep);
+    const Status deleted = removed_copies_.delete_older_than(keep);
     const std::string sentence =
         deleted ? "" : deleted.error().message + "; delete that expired copy yourself";
     if (!deleted && sentence != control_.notice(Topic::deletion))

@@ -15,6 +15,7 @@
 // role. After a crash the next start completes the change.
 #pragma once
 
+#include "replicator/group/saved_copies.h"
 #include "replicator/node/admin_commands.h"
 #include "replicator/node/handover.h"
 #include "replicator/node/role/member_probes.h"
@@ -101,6 +102,7 @@ class Node final : RoleHost {
 
     NodeOptions options_;  // constant once a thread runs
     const Layout layout_{options_.db_path};
+    RemovedCopies removed_copies_{layout_};
     ShipLock ship_lock_;
     LineWatch line_;
     Control control_;

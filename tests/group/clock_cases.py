@@ -110,3 +110,21 @@ def a_time_in_a_gap_gives_no_later_state_of_a_clock_that_was_behind(lab):
         archive_cases.start(lab, 'a'), lab.wait_archived(A)
     lab.wrong_clock(0), commit(lab, 'a', 2)
     assert 'has a gap' in lab.tanist('restore', 'archive', 'out.db', '--to-time', then)['error']['message']
+
+
+@case
+def a_removed_database_from_a_clock_that_was_ahead_expires(lab):
+    create(A, 1), lab.cluster(), lab.stop('b')
+    with lab.wrong_clock(3650 * DAY):
+        lab.start('b'), os.remove(A), eventually(lambda: removed('b')), lab.stop('b')
+    lab.set('b', keep_removed='1s'), lab.start('b'), eventually(lambda: not os.listdir('b/.group-tanist/removed'))
+
+
+@case
+def a_removed_database_outlasts_a_second_step_of_the_clock(lab):
+    create(A, 1), lab.cluster(), lab.stop('b'), os.makedirs('b/.group-tanist/removed', 0o700, exist_ok=True)
+    expire = lambda: (path := pathlib.Path(f'b/.group-tanist/removed/{1:019}-z.db')).touch() or eventually(lambda: not path.exists())
+    with lab.wrong_clock(-DAY):
+        lab.start('b'), lab.wrong_clock(0), os.remove(A), eventually(lambda: removed('b')), expire()
+        lab.wrong_clock(DAY), expire()
+    assert removed('b') == [[1]]
