@@ -1,6 +1,7 @@
 """Processes that lack something: threads, descriptors, standard streams, or a part of /proc."""
 import concurrent.futures
 import resource
+import shutil
 import socket
 import struct
 import uuid
@@ -345,3 +346,15 @@ def a_group_takes_new_databases_after_its_highest_file_id(lab):
     lab.cluster(), lab.stop('a'), run('a/.group', f'INSERT INTO files(id, page_bytes) VALUES({2**31 - 2}, 4096)')
     create('a/x.db', 1), create('a/y.db', 2), create('a/z.db', 3), lab.start('a'), shows('b/z.db', 3)
     lab.stop('a'), lab.start('a'), become_equal('a', 'b'), lab.must('verify', 'a')
+
+
+@case
+def a_switchover_leaves_descriptors_for_the_log(lab):
+    create('model', 1), [shutil.copy('model', f'a/{number}.db') for number in range(200)], lab.cluster()
+    resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_NOFILE, (400, 400))
+    dbs = [lab.connect(f'a/{number}.db') for number in range(200)]
+    [insert(db, 2) for db in dbs], shows('b/199.db', 1, 2)
+    for words in ['--dry-run'], []:
+        assert 'LimitNOFILE' in str(lab.tanist('switchover', 'a', '--to', 'b', *words))
+    assert 'Too many open files' not in open('a.log').read()
+    [db.close() for db in dbs[50:]], lab.must('switchover', 'a', '--to', 'b')

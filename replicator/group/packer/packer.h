@@ -61,7 +61,8 @@ class Packer {
     // Begins to compare every page of every file with the pack. It takes a tenth of the packer's
     // time. Each file that differs is added to Layout::differing(). The next daemon continues.
     void compare_all();
-    // refused: a database may have commits that the packer cannot take.
+    // refused: a database may have commits that the packer cannot take, or the open files need too
+    // many descriptors.
     Status may_drain();
     // Makes writers wait until resume(), and packs what they have committed. busy: some file took
     // too long. A file that is no database does not count. refused: as may_drain().
@@ -276,6 +277,8 @@ class Packer {
     Status check_reads(Nanos longest) const;
     // packer_gate.cc
     bool is_excused(const std::string& name, const Work& work) const;
+    void record_behind_fence(const DirectoryWatch::Change& change, const Work& work);
+    Result<std::vector<std::string>> list_open_files();
     static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);

@@ -58,13 +58,31 @@ Status Packer::flush(Nanos patience) {
     return ok_status();
 }
 
+// A drain holds all these files at once. refused: the log and the sockets would get no descriptors.
+Result<std::vector<std::string>> Packer::list_open_files() {
+    constexpr size_t kForEachOpenFile = 3, kForOthers = 100;
+    std::vector<std::string> open;
+    for (const std::string& directory : watch_.patterns().directories()) {
+        if (!watch_.list(directory, "-shm", open)) scan_due_ = {};
+    }
+    const size_t closed = ledger_.size() - std::min(ledger_.size(), open.size());
+    const size_t needed =
+        kForEachOpenFile * open.size() + std::min(closed, kClosedFilesHeld) + kForOthers;
+    if (open.empty() || needed <= allow_many_descriptors()) return open;
+    return refused(std::to_string(open.size()) + " databases are open, so tanistd needs " +
+                   std::to_string(needed) +
+                   " descriptors to stop their writers; close some, or raise its LimitNOFILE");
+}
+
 // The operator may have removed the cause a moment ago.
 Status Packer::may_drain() {
     const auto lock = enter();
     // A drain may need such a file, and writers would wait meanwhile.
     if (const Status read = check_reads(kHangStopsDrainAfter); !read)
         return refused(read.error().message);
-    if (!leads_.load() || refuse_unpacked_commits()) return ok_status();
+    if (!leads_.load()) return ok_status();
+    if (gate_ != Gate::closed) TANIST_TRY(list_open_files());
+    if (refuse_unpacked_commits()) return ok_status();
     scan_due_ = {};
     for (auto& [name, work] : work_) touch(name);
     long_steps_.hurry(boot_now());
@@ -89,10 +107,7 @@ Status Packer::drain(Nanos patience) {
     control_->group.writers_wait.store(1);
     draining_ = true;
     if (!leads_.load()) return ok_status();
-    std::vector<std::string> open;
-    for (const std::string& directory : watch_.patterns().directories()) {
-        if (!watch_.list(directory, "-shm", open)) scan_due_ = {};
-    }
+    const std::vector<std::string> open = TANIST_TRY(list_open_files());
     if (!is_writable()) scan_due_ = {};
     for (const std::string& name : open) touch(name);
     // Only a lock stops a program without the extension. It will most likely write these files.
