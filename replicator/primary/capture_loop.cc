@@ -311,6 +311,8 @@ bool CaptureLoop::begin_sync(bool here) {
     if (!sync_is_over()) return false;
     if (here && sync_took_ < kQuickSync) return sync_here();
     auto begun = log_.begin_sync(true);
+    // Only the other thread needs descriptors of its own. No sync has failed.
+    if (!begun && lacks_descriptors(begun.error())) return sync_here();
     if (!record_sync(begun ? ok_status() : begun.error())) return false;
     if (!*begun) {
         // All is durable. The capturer may have synced the log itself, as it does before a rest.
