@@ -317,8 +317,9 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
     if (!present) return ok_status();  // the engine meets the same error, and reports it
     // A stored pattern stays after the configuration is corrected, so this check comes first.
     TANIST_TRY(check_directories_of(layout, configured.without(present->as_set())));
-    const Patterns all = TANIST_TRY(present->with(configured));
-    return all.write(layout);
+    // If the list is full, the present databases must go on. The packer reports the other patterns.
+    const Result<Patterns> all = present->with(configured);
+    return (all ? *all : *present).write(layout);
 }
 
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name) {

@@ -290,3 +290,14 @@ def a_replica_is_not_reported_as_removed_while_its_settings_cannot_be_read(lab):
     name_replica_by_option(lab), lab.stop('a'), os.symlink('0 open:*-tanist/service', 'fails')
     with lab.failing_disk(CALL_FAILS='fails'):
         assert '-tanist/service' in str(lab.tanist('members', 'remove', A, lab.endpoint('b')).get('error'))
+
+
+@case
+def a_primary_starts_although_former_patterns_fill_the_list(lab):
+    name = lambda number: f'{number:060}.db'
+    create('a/' + name(0), 1), lab.must('init', 'a', *(f'--pattern={name(number)}' for number in range(1024)))
+    lab.cluster(), lab.stop('a')
+    tables = ''.join(f'[[database]]\npath = "a/{name(number)}"\n' for number in (0, 2000))
+    pathlib.Path('a.toml').write_text('[group]\npath = "a"\n' + tables), lab.serve('a', '--config', 'a.toml')
+    run('a/' + name(0), 'INSERT INTO t VALUES(2)'), shows('b/' + name(0), 1, 2)
+    eventually(lambda: 'would exceed 64 KiB' in lab.problems('a'))

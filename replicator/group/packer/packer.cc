@@ -31,6 +31,18 @@ constexpr int kFoldsWhenIdle = 32;
 constexpr const char* kSaveByHand =
     "a database has lost commits, so run tanist backup on a replica, and remove that file";
 
+Status check_configured(const Patterns& patterns, const Patterns& configured) {
+    const std::string missing = configured.first_missing_in(patterns);
+    if (missing.empty()) return ok_status();
+    const char* remedy =
+        patterns.with(configured)
+            ? "; restart this tanistd (with automatic failover: between tanist pause and tanist "
+              "resume)"
+            : ", because all its patterns would exceed 64 KiB; pause and stop tanistd, and give "
+              "only the present ones to: tanist init --pattern";
+    return invalid("the group lacks the configured pattern " + missing + remedy);
+}
+
 }  // namespace
 
 Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
@@ -39,7 +51,7 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
       layout_(layout),
       control_(control),
       capture_(std::move(capture)),
-      unused_pattern_(configured.first_missing_in(patterns)),
+      has_configured_patterns_(check_configured(patterns, configured)),
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     allow_many_descriptors();

@@ -288,7 +288,7 @@ class Packer {
     const Layout layout_;
     Control& control_;
     const Capture capture_;
-    const std::string unused_pattern_;
+    const Status has_configured_patterns_;
     const Instant started_ = boot_now();
     Event wake_;
     std::atomic<bool> stopping_{false};

@@ -32,12 +32,7 @@ Status Packer::scan() {
     lookups_.take_postponed();
     TANIST_TRY(list_directories(
         is_routine ? boot_now() + DirectoryWatch::kListingLongest : Instant{INT64_MAX}, names));
-    if (!unused_pattern_.empty()) {
-        ledger_.set_problem(".patterns",
-                            invalid("the group lacks the configured pattern " + unused_pattern_ +
-                                    "; restart this tanistd (with "
-                                    "automatic failover: between tanist pause and tanist resume)"));
-    }
+    ledger_.set_problem(".patterns", has_configured_patterns_);
     // Files that still wait keep their turn, or frequent scans would never reach the last ones.
     NameSet more(names.begin(), names.end());
     if (!is_routine) arrivals_ = more;
