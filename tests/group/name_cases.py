@@ -204,3 +204,13 @@ def a_database_whose_name_ends_like_a_journal_is_named(lab):
 def a_switchover_names_an_emptied_database_that_it_brings_back(lab):
     create('a/x.db', 1), create('a/y.db'), lab.cluster(), os.truncate('a/x.db', 0), eventually(lambda: lab.databases('a')['problems'])
     assert 'x.db' in lab.must('switchover', 'a')['warning']
+
+
+@case
+def a_rename_after_a_discarded_rename_leaves_the_other_database_alone(lab):
+    create('a/x.db', 1), create('a/next.db', 2), lab.cluster(), lab.kill('b')
+    os.rename('a/next.db', 'a/x.db'), lab.must('backup', 'a', 'packed'), lab.kill('a')
+    lab.start('b'), lab.fail_over(), lab.start('a'), shows('a/x.db', 1), shows('a/next.db', 2), lab.streams('b')
+    lab.must('switchover', 'b', '--to', lab.endpoint('a')), lab.streams('a')
+    os.rename('a/x.db', 'a/old.db'), shows('b/old.db', 1)
+    assert 'name=old.db from=x.db' in open('a.log').read()

@@ -235,6 +235,7 @@ class Packer {
     bool continue_closing(const std::string& name, int64_t identity);
     bool close_former_names(const std::string& name);
     void close_renamed_connections(const std::map<std::string, FileStamp>& strangers);
+    Result<std::map<int64_t, std::string>> find_former_names(const std::set<int64_t>& identities);
     Status find_renames();
     // packer_unpacked.cc
     void show_unpacked();

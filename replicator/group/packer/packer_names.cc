@@ -408,6 +408,22 @@ void Packer::close_renamed_connections(const std::map<std::string, FileStamp>& s
     }
 }
 
+// After a kill, the ledger may be older than the pack. But if both have the same life under a name,
+// the pack's identity may be from an earlier term. This node may have given that file other pages.
+Result<std::map<int64_t, std::string>> Packer::find_former_names(
+    const std::set<int64_t>& identities) {
+    std::map<int64_t, std::string> names;
+    for (const auto& [identity, name] : TANIST_TRY(pack_->names_of(identities))) {
+        const KnownFile known = ledger_.get(name);
+        const auto packed = TANIST_TRY(pack_->find(name));
+        if (!packed || known.tag == 0 || known.life != packed->life) names.emplace(identity, name);
+    }
+    for (const int64_t identity : identities) {
+        for (const std::string& name : ledger_.names_of(identity)) names.emplace(identity, name);
+    }
+    return names;
+}
+
 // All renames are found before any is made, because the old name of one may be the new name of
 // another. They precede the jobs, so a reused name does not displace the data that it had.
 Status Packer::find_renames() {
@@ -429,10 +445,7 @@ Status Packer::find_renames() {
     std::set<int64_t> identities;
     for (const auto& [name, stamp] : strangers) identities.insert(stamp.identity());
     close_renamed_connections(strangers);
-    auto owners = TANIST_TRY(pack_->names_of(identities));
-    for (const int64_t identity : identities) {
-        for (const std::string& name : ledger_.names_of(identity)) owners.emplace(identity, name);
-    }
+    auto owners = TANIST_TRY(find_former_names(identities));
     std::map<std::string, std::tuple<std::string, PackedFile, KnownFile>> renames;
     for (const auto& [name, stamp] : strangers) {
         const std::string& from = owners[stamp.identity()];
