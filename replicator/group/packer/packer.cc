@@ -276,6 +276,7 @@ void Packer::round() {
     if (!packs) {
         clear_work();
         ledger_.set_problem(".group", ok_status());
+        keep_overwritten();
     }
     const Status done = packs ? pack_what_is_due() : mark_all();
     record_losses();

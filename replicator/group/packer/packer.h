@@ -278,8 +278,7 @@ class Packer {
     Status check_reads(Nanos longest) const;
     // packer_gate.cc
     bool is_excused(const std::string& name, const Work& work) const;
-    void record_behind_fence(const DirectoryWatch::Change& change, const Work& work);
-    Result<std::vector<std::string>> list_open_files();
+    void keep_overwritten();
     static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);

@@ -194,6 +194,16 @@ Status Packer::close_gate(Nanos patience) {
     return ok_status();
 }
 
+// A fence may outlast this daemon, and the next one cannot tell a cp from a commit. But a file
+// without a life in the ledger counts as another database.
+void Packer::keep_overwritten() {
+    for (const std::string& name : overwritten_) {
+        KnownFile known = ledger_.get(name);
+        known.life = 0;
+        ledger_.set(name, known);
+    }
+}
+
 // Only a daemon sets the mark. If this node has not, the file is a copy of a replica's.
 Result<bool> Packer::has_foreign_mark(FileView& view, const KnownFile& known) {
     if (known.tag == 0 || known.marked) return false;
