@@ -240,6 +240,7 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     NameSet files;
     for (const GroupProblem& problem : read_group_problems(site_.layout)) {
         if (!problem.name.starts_with('.')) files.insert(problem.name);
+        if (problem.name == kChangedBehindFence) warn(problem.sentence);
         if (!problem.name.starts_with("./")) continue;
         warn("the directory " + problem.name + " has a problem here, so all nodes go on with " +
              target.name + "'s databases in it");

@@ -49,6 +49,7 @@ struct GroupProblem {
     std::string name;
     std::string sentence;
 };
+inline constexpr const char* kChangedBehindFence = ".fence";  // such a name
 std::vector<GroupProblem> read_group_problems(const Layout& layout);
 std::string unsaved_problems_of(const Layout& group);  // see ControlGroup::problems_unsaved
 // For a request without an answer. refused: the daemon reports why it cannot take this file.

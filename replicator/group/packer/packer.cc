@@ -236,9 +236,11 @@ void Packer::take_changes() {
     }
     std::vector<DirectoryWatch::Change> changes;
     if (!watch_.take(changes)) scan_due_ = {};
+    const bool is_behind_fence = !changes.empty() && is_fenced_by_operator();
     for (DirectoryWatch::Change& change : changes) {
         Work& work = touch(change.name);
         if (change.bypasses_sqlite) record_bypass(change, work, own_writes);
+        if (is_behind_fence) record_behind_fence(change);
         if (work.reported_since.ns == 0) work.reported_since = work.changed_at;
         if (change.is_of_name) {
             arrivals_.insert(change.name);
@@ -276,7 +278,6 @@ void Packer::round() {
     if (!packs) {
         clear_work();
         ledger_.set_problem(".group", ok_status());
-        keep_overwritten();
     }
     const Status done = packs ? pack_what_is_due() : mark_all();
     record_losses();

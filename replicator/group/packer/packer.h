@@ -278,7 +278,11 @@ class Packer {
     Status check_reads(Nanos longest) const;
     // packer_gate.cc
     bool is_excused(const std::string& name, const Work& work) const;
-    void keep_overwritten();
+    bool is_fenced_by_operator() const;
+    void record_behind_fence(const DirectoryWatch::Change& change);
+    Result<std::vector<std::string>> list_open_files();
+    void mark_held_files();
+    void remember_lost_wal(const std::string& name, const FileView& view, Pack& pack);
     static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);
@@ -309,6 +313,7 @@ class Packer {
     std::map<Queue, Schedule> queued_;  // by Work::due
     Schedule resting_;                  // by Work::due
     Schedule inactive_changes_;         // the queued and resting ones, by Work::pending_since
+    NameSet behind_fence_;              // see record_behind_fence()
     NameSet overwritten_;               // Work::overwritten of the files without a Work
     std::deque<std::string> backlog_;   // files that may have changed unseen
     Instant backlog_since_;             // its files count as due since then

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "replicator/base/text/printable.h"
+#include "replicator/config/node_file.h"
 #include "replicator/group/packer/packer.h"
 #include "replicator/os/clock.h"
 
@@ -161,6 +162,10 @@ Status Packer::set_writable(bool writable) {
     // A fence repeats this call while a file is locked. The jobs of other files must go on then.
     const bool is_repeated = !writable && gate_ == Gate::marking && !draining_;
     if (writable || gate_ == Gate::open) gate_ = writable ? Gate::open : Gate::marking;
+    if (writable) {
+        behind_fence_.clear();
+        ledger_.set_problem(kChangedBehindFence, ok_status());
+    }
     // The files that a drain holds get their marks before their writers go on.
     for (auto& [name, work] : work_) {
         if (draining_ && !writable) static_cast<void>(set_mark(name, work.view, true));
@@ -194,14 +199,31 @@ Status Packer::close_gate(Nanos patience) {
     return ok_status();
 }
 
-// A fence may outlast this daemon, and the next one cannot tell a cp from a commit. But a file
-// without a life in the ledger counts as another database.
-void Packer::keep_overwritten() {
-    for (const std::string& name : overwritten_) {
-        KnownFile known = ledger_.get(name);
-        known.life = 0;
-        ledger_.set(name, known);
-    }
+// A node that is set back or superseded has a closed gate, too. An unfence is no way on for it.
+bool Packer::is_fenced_by_operator() const {
+    if (gate_ != Gate::closed) return false;
+    const Result<NodeFile> node = read_node_file(layout_.node());
+    return node && !node->behind && node->superseded_by == Epoch(0);
+}
+
+// Behind a closed gate nothing is packed, so the status names the files that come and go. Marks and
+// checkpoints are writes, too, and a copied group has other identities than its ledger.
+void Packer::record_behind_fence(const DirectoryWatch::Change& change) {
+    if (behind_.contains(change.name) || (!change.is_of_name && !change.is_write)) return;
+    const KnownFile known = ledger_.get(change.name);
+    const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
+    const bool is_there = stamp && stamp->bytes != 0;
+    const bool is_same = known.tag == 0 ? !is_there : is_there && known.life != 0;
+    if (!is_same ||
+        (is_there && change.is_of_name && stamp->identity() != known.place.stamp.identity()))
+        behind_fence_.insert(change.name);
+    else if (change.is_of_name)
+        behind_fence_.erase(change.name);
+    const std::string sentence =
+        "these files have changed behind the fence: " + say_names(behind_fence_) +
+        "; only tanist unfence replicates that, and a promotion undoes it";
+    ledger_.set_problem(kChangedBehindFence,
+                        behind_fence_.empty() ? ok_status() : refused(sentence));
 }
 
 // Only a daemon sets the mark. If this node has not, the file is a copy of a replica's.
