@@ -77,3 +77,10 @@ def the_list_of_copies_costs_little_more_with_a_directory_for_each(lab):
     with_directories = min(cost() for _ in range(3))
     pathlib.Path('a/.group-tanist/patterns').write_text('*.db\n')
     assert with_directories < 4 * cost() + 0.05
+
+
+@case
+def the_doctor_names_the_database_of_a_renamed_tenant(lab):
+    tenants(lab, 2), lab.cluster(), os.rename('a/t/0', 'a/t/other')
+    assert 't/other/x.db' in str(lab.tanist('doctor', 'a'))
+    eventually(lambda: 'if it was renamed' in lab.problems('a'))

@@ -133,15 +133,20 @@ void collect_unmatched(const Layout& layout, const Patterns& patterns, const std
 void find_unmatched(const Layout& layout, Findings& findings) {
     const Result<Patterns> patterns = Patterns::read(layout);
     if (!patterns) return;  // the daemon reports that
-    NameSet directories = patterns->directories(), found;
-    directories.insert("");
+    NameSet directories{""}, found;
+    // A new or renamed tenant has a directory beside those of the patterns.
+    for (std::string directory : patterns->directories()) {
+        while (directories.insert(directory).second)
+            directory = directory_part(directory.substr(0, directory.size() - 1));
+    }
     for (const std::string& directory : directories)
         collect_unmatched(layout, *patterns, directory, 1, found);
     if (found.empty()) return;
     findings.warns(
         "group", "these databases match no pattern, and are not replicated: " + say_names(found),
         std::ranges::all_of(found, [](const auto& name) { return check_name(name).ok(); })
-            ? "if they should be, give all patterns on the primary to: tanist init --pattern"
+            ? "if they should be, pause and stop the primary's tanistd, and give all patterns "
+              "there to: tanist init --pattern"
             : "if they should be, rename them; no pattern matches a name that ends in -wal, -shm "
               "or -journal");
 }

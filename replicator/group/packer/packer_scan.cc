@@ -11,6 +11,9 @@ namespace {
 
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
+constexpr const char* kIfDirectoryIsMissing =
+    "; mount or make that directory; if it was renamed or given up, change its pattern: tanist "
+    "init --pattern";
 
 Result<DirectoryId> identify(const Layout& layout, const std::string& directory) {
     TANIST_TRY(refuse_inner_group(layout.root(), directory));
@@ -89,6 +92,8 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
         const std::string trouble = ledger_.problem_of("./" + directory);
         std::vector<std::string> found;
         Status listed = watch_.list(directory, "", found);
+        if (!listed && listed.error().code == Errc::not_found)
+            listed = invalid(listed.error().message + kIfDirectoryIsMissing);
         const Status marked = watch_.patterns().mark(layout_, directory);
         Status accepted = accept_directory(directory);
         if (pack_->failed()) return accepted;
