@@ -46,6 +46,11 @@ class PackQuestion {
 // The files of a group that are not up to date, as its daemon last said. A name that begins with a
 // dot stands for more than one database.
 struct GroupProblem {
+    // True if it is a problem of this database, of its directory, or of the whole group.
+    bool concerns(const std::string& database) const {
+        if (!name.starts_with("./")) return name == database || name.starts_with('.');
+        return name == "./" + database.substr(0, database.rfind('/') + 1);
+    }
     std::string name;
     std::string sentence;
 };

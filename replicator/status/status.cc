@@ -505,18 +505,6 @@ void add_last_daemon(Json& json, const Layout& layout, Role role, const Control*
 
 }  // namespace
 
-void add_database(Json& status, const Layout& layout, const std::string& name,
-                  const Result<uint64_t>& bytes) {
-    if (!status.contains("databases")) return;
-    Json& asked = status["databases"]["asked"];
-    asked = {{"name", name},
-             {"bytes", bytes ? Json(*bytes) : Json()},
-             {"problem", bytes ? why_file_differs(layout, name) : bytes.error().message}};
-    for (const GroupProblem& problem : read_group_problems(layout)) {
-        if (problem.name == name) asked["problem"] = problem.sentence;
-    }
-}
-
 Json status_document(const Layout& layout) {
     Json json{{"database", layout.named()},
               {"role", "unknown"},

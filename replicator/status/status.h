@@ -20,6 +20,7 @@ namespace tanist {
 Json status_document(const Layout& layout);
 std::string status_json(const Layout& layout);  // the same as one line
 // Adds the state of one database to the status of its group. `bytes`: its size in the pack.
+// Leaves out the problems of other directories.
 void add_database(Json& status, const Layout& layout, const std::string& name,
                   const Result<uint64_t>& bytes);
 

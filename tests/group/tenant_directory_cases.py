@@ -84,3 +84,10 @@ def the_doctor_names_the_database_of_a_renamed_tenant(lab):
     tenants(lab, 2), lab.cluster(), os.rename('a/t/0', 'a/t/other')
     assert 't/other/x.db' in str(lab.tanist('doctor', 'a'))
     eventually(lambda: 'if it was renamed' in lab.problems('a'))
+
+
+@case
+def a_missing_directory_is_no_problem_of_another_tenant(lab):
+    tenants(lab, 2), lab.cluster(), os.rename('a/t/0', 'gone'), eventually(lambda: 'cannot list' in lab.problems('a'))
+    assert lab.must('status', 'a/t/1/x.db')['problem'] == '' and 'cannot list' not in str(lab.tanist('doctor', 'a/t/1/x.db'))
+    assert 'cannot list' in lab.problems('a/t/0/x.db')

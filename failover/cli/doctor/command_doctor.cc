@@ -24,7 +24,7 @@ void find_group_files(const Layout& layout, const std::string& only, Findings& f
     const bool is_served = engine_lives(layout.ship_lock());
     std::set<std::string> said;  // all databases of a missing directory have its problem
     for (const GroupProblem& problem : read_group_problems(layout)) {
-        if (!only.empty() && problem.name != only && !problem.name.starts_with('.')) continue;
+        if (!only.empty() && !problem.concerns(only)) continue;
         if (!said.insert(problem.sentence).second) continue;
         if (is_served)
             findings.fails("group", problem.sentence, "remove that cause; no restart is needed");
