@@ -135,11 +135,21 @@ Status set_up_group(const Layout& layout, const Options& options) {
         directory.pop_back();
         if (path_exists(directory)) TANIST_TRY(check_group_directory(directory));
     }
-    TANIST_TRY(set_up_primary(layout));
+    const NodeFile node = TANIST_TRY(set_up_primary(layout));
     if (path_exists(layout.db)) {
         TANIST_TRY(check_pack(linked_sqlite(), layout.db));
         const Result<Patterns> present = patterns_of_primary(linked_sqlite(), layout);
         if (patterns.empty() || (present && *present == wanted)) return ok_status();
+    }
+    // The fence would mark the new files. After a promotion, no node would remove those marks.
+    if (node.role == Role::fenced && path_exists(layout.db) && added != Patterns())
+        return refused("a fenced group takes no new pattern; first: tanist unfence " +
+                       layout.argument());
+    // A stop may hand the role over. The files of a new pattern would stay behind.
+    if (!patterns.empty() && engine_lives(layout.ship_lock())) {
+        return refused(
+            "another process serves this database already; to change its patterns, run tanist "
+            "pause, stop that process, repeat this, start it, and run tanist resume");
     }
     const ShipLock lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     if (!patterns.empty())

@@ -91,3 +91,10 @@ def a_missing_directory_is_no_problem_of_another_tenant(lab):
     tenants(lab, 2), lab.cluster(), os.rename('a/t/0', 'gone'), eventually(lambda: 'cannot list' in lab.problems('a'))
     assert lab.must('status', 'a/t/1/x.db')['problem'] == '' and 'cannot list' not in str(lab.tanist('doctor', 'a/t/1/x.db'))
     assert 'cannot list' in lab.problems('a/t/0/x.db')
+
+
+@case
+def init_advises_nothing_that_sets_the_file_of_a_new_pattern_aside(lab):
+    tenants(lab, 1), lab.cluster()
+    more = '--pattern=t/0/*.db', '--pattern=*.db'
+    assert 'tanist pause' in str(lab.tanist('init', 'a', *more)) and 'first switch over' in str(lab.tanist('init', 'b', *more))

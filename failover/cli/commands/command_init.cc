@@ -28,10 +28,15 @@ Status refuse_foreign_writers_in(const Layout& group) {
                    describe_foreign_writers(found.begin()->first, found.begin()->second));
 }
 
-Status refuse_follower(const Layout& layout) {
+Status refuse_follower(const Options& options, const Layout& layout) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role != Role::replica && node.role != Role::witness) return ok_status();
     const std::string is = layout.named() + " is a " + to_string(node.role);
+    if (node.role == Role::replica && !node.cluster.is_zero() && !options.patterns.empty()) {
+        return refused(is +
+                       "; run this on its primary; if only this node has files of a new pattern, "
+                       "first switch over to it, or they are set aside");
+    }
     if (node.role == Role::witness || !node.cluster.is_zero())
         return refused(is + "; run this on its primary");
     return refused(is +
@@ -53,7 +58,7 @@ Error take_back(const Layout& layout, const std::string& set_aside, bool is_kept
 
 // Opens the database once through SQLite: proves that it is a database, and leaves it in WAL mode.
 Status prepare_database(const Options& options, const Layout& layout) {
-    TANIST_TRY(refuse_follower(layout));
+    TANIST_TRY(refuse_follower(options, layout));
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (!unsafe.empty()) return invalid(unsafe);
     if (layout.is_group()) return set_up_group(layout, options);
