@@ -118,10 +118,8 @@ constexpr auto kSettingOptions = std::to_array<SettingOption>({
 
 struct Arguments {
     std::string db;
-    std::string given_db;  // of a configured group, with its links
-    std::string config;
-    std::vector<TomlEntry> config_entries;
-    std::optional<Patterns> patterns;  // of a group in --config
+    std::string config_path;
+    ConfigFile config;
     std::vector<std::string> listen;
     std::vector<std::string> replicas;
     std::array<std::string, kSettingOptions.size()> settings;
@@ -146,7 +144,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
     app.add_option("--replicas", arguments.replicas, "replicas of this primary")
         ->type_name("ENDPOINT")
         ->delimiter(',');
-    app.add_option("--config", arguments.config, "take database and settings from here")
+    app.add_option("--config", arguments.config_path, "take database and settings from here")
         ->type_name("FILE");
     app.add_flag("--replace", arguments.replace,
                  "overwrite the database of a path that is no node yet, to make a replica");
@@ -167,42 +165,6 @@ void define_options(CLI::App& app, Arguments& arguments) {
     app.set_version_flag("--version", std::string("tanistd ") + TANIST_VERSION);
     app.get_formatter()->column_width(32);  // the manual page needs two spaces after an option
     app.footer(kFooter);
-}
-
-// Call this before root becomes the owner of the database: the owner may have no right to read the
-// file.
-Status read_config(Arguments& arguments) {
-    const std::string& path = arguments.config;
-    if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
-    arguments.config_entries = TANIST_TRY(read_named_toml(path));
-    arguments.patterns = TANIST_TRY(take_group(path, arguments.config_entries, arguments.given_db));
-    return ok_status();
-}
-
-// Applies the [[database]] table of --config: `path`, and settings by name. Lists are joined, as
-// apply_setting() expects.
-Status apply_config(Arguments& arguments, Settings& settings) {
-    const std::string& path = arguments.config;
-    for (const TomlEntry& entry : arguments.config_entries) {
-        if (entry.table != "database") {
-            return toml_error(path, entry.line,
-                              "only [[database]], [[directory]] and [group] tables belong here");
-        }
-        if (entry.table_index > 0) {
-            return toml_error(path, entry.line,
-                              "a second [[database]] needs a [group] table with `path` and the "
-                              "settings of all, or another tanistd");
-        }
-        const std::string value = plain_text(entry.value);
-        if (entry.key == "path") {
-            if (arguments.db.empty()) arguments.db = value;
-            continue;
-        }
-        Status set = apply_configured(settings, entry.key, entry.value);
-        if (!set) return toml_error(path, entry.line, set.error().message);
-    }
-    if (arguments.db.empty()) return invalid(path + " names no database");
-    return ok_status();
 }
 
 Status apply_options(const Arguments& arguments, Settings& settings) {
@@ -234,9 +196,7 @@ Status check_authority(const FailoverSettings& failover) {
 
 Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
     if (!settings) return settings;
-    if (!arguments.config.empty()) {
-        TANIST_TRY(apply_config(arguments, *settings));
-    }
+    TANIST_TRY(arguments.config.apply(arguments.db, *settings));
     TANIST_TRY(apply_environment(*settings));
     TANIST_TRY(apply_options(arguments, *settings));
     return settings;
@@ -400,14 +360,15 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<File> place) {
-    NodeOptions options{
-        .db_path = layout.db,
-        .given_path = arguments.given_db.empty() ? arguments.db : arguments.given_db,
-        .settings = settings,
-        .patterns = arguments.patterns.value_or(Patterns()),
-        .replace = arguments.replace,
-        .has_config = !arguments.config.empty(),
-        .stands_in = arguments.engine};
+    NodeOptions options{.db_path = layout.db,
+                        .given_path = arguments.config.given_root().empty()
+                                          ? arguments.db
+                                          : arguments.config.given_root(),
+                        .settings = settings,
+                        .patterns = arguments.config.patterns().value_or(Patterns()),
+                        .replace = arguments.replace,
+                        .config = arguments.config,
+                        .stands_in = arguments.engine};
     const auto check = [&] {
         const Status whole = refuse_missed_settings(layout, settings);
         return whole ? check_http(settings) : whole;
@@ -519,11 +480,12 @@ Status enter_place(std::string& db) {
 
 // Returns the exit code. The caller reports an error with exit_code_of().
 Result<int> serve(Arguments& arguments) {
-    if (!arguments.config.empty()) {
+    if (!arguments.config_path.empty()) {
         Settings ignored;
-        Status named = read_config(arguments);
-        if (named) named = apply_config(arguments, ignored);
+        const Result<ConfigFile> config = ConfigFile::read(arguments.config_path);
+        const Status named = config ? config->apply(arguments.db, ignored) : config.error();
         if (!named) return fail(named.error(), kExitUsage);
+        arguments.config = *config;
     }
     if (arguments.db.empty())
         return fail({Errc::invalid, "which database? give --db PATH (see --help)"}, kExitUsage);
@@ -553,8 +515,9 @@ Result<int> serve(Arguments& arguments) {
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
     if (node.role == Role::unknown) TANIST_TRY(check_http(*settings));
     if (!arguments.engine)
-        node = TANIST_TRY(prepare_service(
-            layout, node, *settings, {arguments.witness, arguments.replace, arguments.patterns}));
+        node = TANIST_TRY(
+            prepare_service(layout, node, *settings,
+                            {arguments.witness, arguments.replace, arguments.config.patterns()}));
     TANIST_TRY(leave_image_layer(layout, node.role, [](auto& group) { return list_files(group); }));
     std::optional<File> place;
     if (arguments.engine) {

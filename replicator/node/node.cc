@@ -223,7 +223,8 @@ Status Node::start_threads() {
 void Node::note_service_settings() {
     if (options_.stands_in || !owes_service_note_) return;
     const Result<ServiceWords> last = read_service_words(layout_);
-    const Status kept = keep_service_settings(layout_, options_.settings, options_.has_config);
+    const Status kept =
+        keep_service_settings(layout_, options_.settings, options_.config.is_given());
     owes_service_note_ = !kept;
     show_step(Topic::service, "the advice for a start will lack this daemon's settings: ", kept);
     const Result<ServiceWords> now = read_service_words(layout_);
@@ -474,13 +475,15 @@ void Node::wait_finished(int wake_fd) {
     std::string reason;
     const Nanos keep = std::max(options_.settings.keep_removed, options_.settings.apply_delay);
     RateLimit deletions{std::min<Nanos>(keep, 10s)};
-    RateLimit fitness_checks{2s};
+    RateLimit fitness_checks{2s}, config_checks{2s};
     while (!wait_readable(wake_fd, 500ms)) {
         report_long_sync(control_, layout_);
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
         check_given_path();
         check_witness_is_empty();
+        if (config_checks.allows(boot_now()))
+            show_step(Topic::config, "", options_.config.check_unchanged());
         role_.stock_connections().maintain(layout_, control_, role());
         const bool probes = role() == Role::replica || role() == Role::witness;
         probes ? probes_.maintain(layout_, endpoints_) : probes_.forget();

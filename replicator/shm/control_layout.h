@@ -282,6 +282,7 @@ enum class Topic : uint32_t {
     patterns = 40,        // the group has each pattern of this replica
     expiry = 41,          // a retention can read the files that it must keep
     hold = 42,            // Layout::hold() is written, or the hold is released
+    config = 43,          // the file of --config has the settings of the start again
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

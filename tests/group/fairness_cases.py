@@ -393,8 +393,8 @@ def a_replica_applies_a_large_commit_beside_long_work_on_another_file(lab):
 def services_keep_removed(lab, time):
     create('a/x.db'), lab.must('init', 'a'), lab.add('a', 'b')
     for node in 'ba':
-        pathlib.Path('service.toml').write_text(f'[group]\npath = "{lab.folder}/{node}"\nkeep_removed = "{time}"')
-        lab.serve(node, '--config', 'service.toml')
+        pathlib.Path(node + '.toml').write_text(f'[group]\npath = "{lab.folder}/{node}"\nkeep_removed = "{time}"')
+        lab.serve(node, '--config', node + '.toml')
     lab.streams('a')
 
 

@@ -301,3 +301,13 @@ def a_primary_starts_although_former_patterns_fill_the_list(lab):
     pathlib.Path('a.toml').write_text('[group]\npath = "a"\n' + tables), lab.serve('a', '--config', 'a.toml')
     run('a/' + name(0), 'INSERT INTO t VALUES(2)'), shows('b/' + name(0), 1, 2)
     eventually(lambda: 'would exceed 64 KiB' in lab.problems('a'))
+
+
+@case
+def the_status_tells_of_a_change_in_the_configuration_file(lab):
+    config, notice = pathlib.Path('a.toml'), lambda: lab.must('status', 'a')['notice']
+    config.write_text(text := '[group]\npath = "a"\n'), lab.cluster(), lab.kill('a'), lab.serve('a', '--config', 'a.toml')
+    config.write_text(text + 'ack = "durable:1"\n'), eventually(lambda: 'a.toml has changed' in notice())
+    config.write_text(text + 'ack ='), eventually(lambda: 'the next start will fail' in notice())
+    config.write_text(text + 'ack = "durable1"'), eventually(lambda: 'will fail' in notice() and 'durable1' in notice())
+    config.write_text('# the same\n' + text), eventually(lambda: 'a.toml' not in notice())

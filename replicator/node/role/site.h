@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "replicator/config/config_file.h"
 #include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
 #include "replicator/os/layout.h"
@@ -21,7 +22,7 @@ struct NodeOptions {
     Settings settings;
     Patterns patterns = {};  // of a group in --config
     bool replace = false;    // a new replica may overwrite a database that is not a replica
-    bool has_config = false;
+    ConfigFile config = {};
     bool stands_in = false;   // no service: the extension or a command has started it
     bool is_restart = false;  // within one process
     // Runs with ship.lock, before the start stores a setting or a consent.
