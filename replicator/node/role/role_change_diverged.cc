@@ -1,6 +1,7 @@
 // A former primary logs its last commits. A replica saves those that its primary lacks, and drops
 // them from its log.
 #include "failover/core/values/epoch_parts.h"
+#include "replicator/apply/intent.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/group/diverged/diverged_files.h"
@@ -11,6 +12,16 @@
 #include "replicator/peer/local/log_options.h"
 
 namespace tanist {
+namespace {
+
+// No record is applied to a file in doubt. So the saved databases lack the rest of the log.
+bool is_doubted_before_end(const Layout& layout, const Log& log) {
+    const Result<std::optional<Intent>> last = read_intent(layout.intent());
+    return !last ||
+           (*last && (*last)->syncing && (*last)->done.position.lsn < log.end().position.lsn);
+}
+
+}  // namespace
 
 // While the write lock is held, no further commit can follow the last captured one. Afterwards
 // there is no way back to the engine, so the next steps must find room.
@@ -93,11 +104,12 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
           {"common", to_string(found.common.position)}});
     TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved.name,
                                     std::to_string(saved.commits) + " commits saved"}));
-    if (site_.layout.is_group() && !has_files && saved.commits > 0) {
-        raise_alarm(
-            site_.layout, "tanistd",
-            "the pack was lost, so some diverged commits may be only in the log in diverged/" +
-                saved.name + "; move that away before `tanist diverged drop`");
+    if (site_.layout.is_group() && saved.commits > 0 &&
+        (!has_files || is_doubted_before_end(site_.layout, *log))) {
+        raise_alarm(site_.layout, "tanistd",
+                    "the pack was lost or in doubt, so some diverged commits may be only in the "
+                    "log in diverged/" +
+                        saved.name + "; move that away before `tanist diverged drop`");
     }
     const auto own = failover::parts_of(log->end().position.epoch);
     const auto theirs = failover::parts_of(found.primary_epoch);
