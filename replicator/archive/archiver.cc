@@ -226,6 +226,7 @@ Status Archiver::archive_log() {
         options_.primary->append_record();
         return pause(kPollBusy);
     }
+    log_history_ = log_history_.anew();
     const std::unique_ptr<LogReader> reader = log.reader();
     bool broken = !after_;
     if (broken) TANIST_TRY(resume(*reader));
@@ -239,10 +240,11 @@ Status Archiver::archive_log() {
             // Files that the archive lacks now may come back, as from a former disk. The time keeps
             // them behind.
             sequence_ = std::max(sequence_ + 1, unix_now_ms());
-            auto file = write_log_file(history_, *reader, *after_, end, sequence_);
+            auto file = write_log_file(log_history_, *reader, *after_, end, sequence_);
             if (!file && log.is_lost(file.error(), after_->lsn.next(), end)) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
-                file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
+                file =
+                    write_log_file(log_history_, *reader, *after_, after_->lsn.next(), sequence_);
                 broken = true;
             }
             if (!file) return std::move(file).error();
@@ -283,7 +285,7 @@ void Archiver::take_keep(const Origin& origin) {
 // order.
 Status Archiver::ensure_origin(const Catalog& catalog) {
     const std::string& db = options_.db;
-    Result<Origin> origin = history_.read_origin();
+    Result<Origin> origin = log_history_.read_origin();
     if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     if (origin) take_keep(*origin);
     // A former primary that starts cut off must not claim the history from its successor.
@@ -293,7 +295,7 @@ Status Archiver::ensure_origin(const Catalog& catalog) {
     if (origin && origin->database == db) {
         if (std::exchange(origin->keep, keep_) == keep_.load()) return ok_status();
         // A store that is full, or that replaces nothing, must not stop archiving and retention.
-        if (const Status written = history_.write_origin(*origin); !written)
+        if (const Status written = log_history_.write_origin(*origin); !written)
             note(NoteLevel::warning,
                  "the next primary may not learn this node's keep; give it the same",
                  {{"reason", written.error().message}});
@@ -305,10 +307,10 @@ Status Archiver::ensure_origin(const Catalog& catalog) {
     RestoredMark mark;
     if (!origin || is_empty) mark = TANIST_TRY(read_restored_mark(db));
     // A node that keeps its directory through a restore continues its history.
-    if (mark.history == history_.group()) mark = {};
+    if (mark.history == log_history_.group()) mark = {};
     if (!origin) origin = Origin{began, "", mark.history, mark.end};
     if (!origin->parent.is_zero() && is_empty) {
-        const HistoryFolder parent = history_.sibling(origin->parent);
+        const HistoryFolder parent = log_history_.sibling(origin->parent);
         const Result<Origin> former = parent.read_origin();
         if (!former && former.error().code != Errc::corrupt) return former.error();
         if (former) take_keep(*former);
@@ -320,7 +322,7 @@ Status Archiver::ensure_origin(const Catalog& catalog) {
     if (origin->first_database.empty()) origin->first_database = origin->database;
     origin->database = db;
     origin->keep = keep_;
-    return history_.write_origin(*origin);
+    return log_history_.write_origin(*origin);
 }
 
 Status Archiver::resume(LogReader& reader) {
@@ -328,8 +330,8 @@ Status Archiver::resume(LogReader& reader) {
     Lsn archived(INT64_MAX);  // a new archive has lost nothing
     for (const HistoryFolder::Extent extent :
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
-        Catalog catalog = TANIST_TRY(history_.list(extent));
-        TANIST_TRY(check_key(history_, catalog, options_));
+        Catalog catalog = TANIST_TRY(log_history_.list(extent));
+        TANIST_TRY(check_key(log_history_, catalog, options_));
         TANIST_TRY(ensure_origin(catalog));
         catalog.emptied.clear();  // a torn end is removed below, or it would stay as a branch
         std::vector<ArchivedFile> files = catalog.complete().logs;
@@ -342,7 +344,7 @@ Status Archiver::resume(LogReader& reader) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, last);
             if (!ours && !log.is_lost(ours.error(), last, last)) return ours.error();
             if (!ours || *ours != file->last) continue;
-            Result<bool> is_torn = history_.is_torn(*file);
+            Result<bool> is_torn = log_history_.is_torn(*file);
             // An unreadable file may come back, so it stays.
             if (has_bad_block(*file, is_torn, bad_logs_)) continue;
             if (is_denied(is_torn)) {
@@ -350,7 +352,7 @@ Status Archiver::resume(LogReader& reader) {
                      {{"reason", is_torn.error().message}});
             } else if (TANIST_TRY(std::move(is_torn))) {
                 // If the removal fails, the next file still branches off before this one.
-                static_cast<void>(history_.remove(*file));
+                static_cast<void>(log_history_.remove(*file));
                 continue;
             }
             after_ = file->last.position;

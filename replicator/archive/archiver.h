@@ -97,8 +97,11 @@ class Archiver {
     const uint64_t commits_at_start_ = control_->commits_captured;
     Event stop_;
     const std::unique_ptr<Store> store_;
-    const HistoryFolder history_;
-    std::atomic<uint64_t> through_{0};  // the last archived LSN; changed under mutex_
+    // Each thread takes its folder anew for each round. So no round mixes two directories, and an
+    // archive that was removed or replaced is used again.
+    HistoryFolder history_;                 // of the thread that makes bases
+    HistoryFolder log_history_ = history_;  // of the thread that writes log files
+    std::atomic<uint64_t> through_{0};      // the last archived LSN; changed under mutex_
     std::atomic<uint64_t> inherited_{
         UINT64_MAX};  // the highest sequence before this archiver wrote
     std::atomic<bool> base_is_due_{true};

@@ -63,6 +63,7 @@ void Archiver::run_bases() {
 }
 
 Status Archiver::maintain_bases() {
+    history_ = history_.anew();
     Survey found = TANIST_TRY(survey_and_publish());
     if (!options_.primary) return assist_primary(found);
     survey_due_ = boot_now() + survey_interval(options_.settings);

@@ -68,6 +68,19 @@ std::string HistoryFolder::where(const std::string& name) const {
     return to_string(archive_.child(to_string(group_)).child(name));
 }
 
+HistoryFolder HistoryFolder::sibling(GroupId group) const {
+    HistoryFolder other = *this;
+    other.group_ = group;
+    return other;
+}
+
+HistoryFolder HistoryFolder::anew() const {
+    HistoryFolder next = *this;
+    next.own_store_ = store_->anew();
+    if (next.own_store_) next.store_ = next.own_store_.get();
+    return next;
+}
+
 Result<std::vector<HistoryFolder>> HistoryFolder::siblings() const {
     const std::vector<StoredObject> folders = TANIST_TRY(store_->list("", ""));
     std::vector<HistoryFolder> histories;

@@ -62,7 +62,9 @@ class HistoryFolder {
     // For messages: where the folder is, and where one of its objects is.
     std::string where() const;
     std::string where(const std::string& name) const;
-    HistoryFolder sibling(GroupId group) const { return {*store_, archive_, group, keys_}; }
+    HistoryFolder sibling(GroupId group) const;
+    // The same folder, in the directory that the next call finds: see Store::anew().
+    HistoryFolder anew() const;
     // All histories of the archive; this one, too, if it has a folder.
     Result<std::vector<HistoryFolder>> siblings() const;
 
@@ -93,6 +95,7 @@ class HistoryFolder {
                        const std::string& live_after = "") const;
 
     Store* store_;
+    std::shared_ptr<Store> own_store_;  // after anew()
     Location archive_;
     GroupId group_;
     ArchiveKeys keys_;

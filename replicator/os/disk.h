@@ -19,6 +19,8 @@ bool is_mounted_read_only(const std::string& directory);
 inline constexpr uint64_t kStatxMountRoot = 0x2000;
 // False if the directory is absent. Before Linux 5.8, also for a bind mount within one file system.
 Result<bool> is_mount_point(const std::string& directory);
+// Looks below an open directory, also if that was renamed or lazily unmounted.
+Result<bool> is_below(const File& directory, const std::string& name);
 inline constexpr const char* kMountAgain = "look for disk errors in dmesg, and mount it read-write";
 // The end of a sentence about a failed write; "" if this process has no limit of file sizes. An
 // engine keeps the hard limit of the job that has started it.

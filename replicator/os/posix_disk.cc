@@ -149,6 +149,13 @@ Result<bool> is_mount_point(const std::string& directory) {
            (found.stx_attributes & kStatxMountRoot) != 0;
 }
 
+Result<bool> is_below(const File& directory, const std::string& name) {
+    struct stat found {};
+    if (::fstatat(directory.fd(), ("./" + name).c_str(), &found, 0) == 0) return true;
+    if (errno == ENOENT) return false;
+    return Error{Errc::io, "cannot stat " + directory.path() + name, errno};
+}
+
 bool is_mounted_read_only(const std::string& directory) {
     struct statvfs facts {};
     return ::statvfs(directory.c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) != 0;

@@ -39,6 +39,11 @@ class StoppableStore final : public Store {
         return run([store = store_, folder, after] { return store->list(folder, after); });
     }
 
+    std::unique_ptr<Store> anew() const override {
+        std::unique_ptr<Store> next = store_->anew();
+        return next ? make_stoppable(std::move(next), stop_fd_) : nullptr;
+    }
+
     bool disk_note_fails() const override { return store_->disk_note_fails(); }
 
   private:

@@ -2,6 +2,8 @@
 
 #include <atomic>
 #include <filesystem>
+#include <mutex>
+#include <optional>
 
 #include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
@@ -34,20 +36,11 @@ std::string disk_of(const std::string& root) {
 // mounted.
 class DirectoryStore final : public Store {
   public:
-    DirectoryStore(const Location& location, std::string disk_note)
-        : root_(location.path),
-          as_owner_(location.read_as_owner),
-          disk_note_(std::move(disk_note)) {}
+    DirectoryStore(std::string root, bool as_owner, std::string disk_note)
+        : root_(std::move(root)), as_owner_(as_owner), disk_note_(std::move(disk_note)) {}
 
     Status put(const std::string& name, ByteView content) override {
-        const std::string path = root_ + "/" + name;
-        Status done = check_way_to(name);
-        if (done) done = check_disk();
-        for (size_t end = root_.size(); end != std::string::npos; end = path.find('/', end + 1)) {
-            if (done) done = make_directory(path.substr(0, end));
-            if (done) done = check_trusted_directory(path.substr(0, end));
-        }
-        if (done) done = replace_file(path, content);
+        const Status done = write(name, content);
         // In a Store, not_found is about an object, not about a directory.
         if (done || done.error().code != Errc::not_found) return done;
         return Error{Errc::io, done.error().message};
@@ -56,7 +49,11 @@ class DirectoryStore final : public Store {
     Result<Bytes> get(const std::string& name, size_t bytes_max) override {
         const auto owner = act_as_reader();
         TANIST_TRY(check_way_to(name));
-        const File file = TANIST_TRY(File::open(root_ + "/" + name, File::Mode::read));
+        const File root = TANIST_TRY(open_root());
+        const auto open = [](const std::string& path) {
+            return File::open(path, File::Mode::read);
+        };
+        const File file = TANIST_TRY(look_up(root, name, open));
         const FileStat stat = TANIST_TRY(file.stat());
         if (stat.bytes > bytes_max) return corrupt(file.path() + " is too long");
         Bytes content(stat.bytes);
@@ -66,7 +63,10 @@ class DirectoryStore final : public Store {
 
     Status remove(const std::string& name) override {
         TANIST_TRY(check_way_to(name));
-        return remove_path(root_ + "/" + name);
+        const File root = TANIST_TRY(open_root());
+        if (!root.is_open()) return ok_status();
+        TANIST_TRY(remove_path(root_ + "/" + name));
+        return TANIST_TRY(is_below(root, name)) ? away() : ok_status();
     }
 
     Result<std::vector<StoredObject>> list(const std::string& folder,
@@ -74,26 +74,83 @@ class DirectoryStore final : public Store {
         const auto owner = act_as_reader();
         TANIST_TRY(check_way_to(folder + "/"));
         TANIST_TRY(check_disk());
-        const std::string directory = root_ + "/" + folder;
-        const Result<std::vector<std::string>> names = list_directory(directory);
+        if (!path_exists(directory_of(root_)))
+            return Error{Errc::io, directory_of(root_) + " does not exist; mount or create it"};
+        const File root = TANIST_TRY(open_root());
+        const Result<std::vector<std::string>> names = look_up(root, folder, list_directory);
         std::vector<StoredObject> objects;
         if (!names && names.error().code != Errc::not_found) return names.error();
-        if (!names && path_exists(directory_of(root_))) return objects;
-        if (!names) {
-            return Error{Errc::io, directory_of(root_) + " does not exist; mount or create it"};
-        }
+        if (!names) return objects;
+        const std::string prefix = folder.empty() ? "" : folder + "/";
         for (const std::string& name : *names) {
             if (name <= after) continue;
-            const Result<FileStat> stat = stat_path(directory + "/" + name);
+            const Result<FileStat> stat = look_up(root, prefix + name, stat_path);
             if (!stat && stat.error().code != Errc::not_found) return stat.error();
             if (stat) objects.push_back({name, stat->bytes, utc_time_of(stat->modified_ns)});
         }
+        TANIST_TRY(open_root());  // the names may be those of another directory
         return objects;
     }
 
-    bool disk_note_fails() const override { return disk_note_fails_.load(); }
+    std::unique_ptr<Store> anew() const override {
+        auto next = std::make_unique<DirectoryStore>(root_, as_owner_, disk_note_);
+        next->disk_note_fails_ = disk_note_fails_;
+        return next;
+    }
+
+    bool disk_note_fails() const override { return disk_note_fails_->load(); }
 
   private:
+    Error away() const {
+        return {Errc::io, root_ + " was moved, mounted or unmounted while it was in use"};
+    }
+
+    // Not open: there is no directory. No descriptor outlasts a call, because it would prevent an
+    // unmount. `makes`: an absent directory is made.
+    Result<File> open_root(bool makes = false) {
+        const std::lock_guard lock(mutex_);
+        Result<File> root = File::open_directory(root_ + "/.");  // the dot starts an automount
+        if (!root && root.error().code != Errc::not_found) return root;
+        const FileId id = root ? TANIST_TRY(root->stat()).id() : FileId();
+        // sshfs or CIFS may give a directory another number whenever the kernel has forgotten it.
+        const auto is_renumbered = [&] {
+            return root && found_->device == id.device && !why_file_system_is_unsafe(root_).empty();
+        };
+        if (found_.value_or(id) != id && !is_renumbered()) return away();
+        found_ = id;
+        if (root) return root;
+        if (!makes) return File();
+        TANIST_TRY(make_directory(root_));
+        File made = TANIST_TRY(File::open_directory(root_ + "/."));
+        found_ = TANIST_TRY(made.stat()).id();
+        return made;
+    }
+
+    // Gives `call` the path of `name`. The result is not_found only if `root` itself lacks that
+    // name. A writer may add the name just after the call, so there is a second try.
+    template <class Call, class Answer = std::invoke_result_t<Call, std::string>>
+    Answer look_up(const File& root, const std::string& name, Call call) const {
+        for (int tries = 0; tries < 2; ++tries) {
+            Answer answer = call(root_ + "/" + name);
+            if (answer || answer.error().code != Errc::not_found) return answer;
+            if (!root.is_open() || !TANIST_TRY(is_below(root, name))) return answer;
+        }
+        return away();
+    }
+
+    Status write(const std::string& name, ByteView content) {
+        TANIST_TRY(check_way_to(name));
+        TANIST_TRY(check_disk());
+        const File root = TANIST_TRY(open_root(/*makes=*/true));
+        const std::string path = root_ + "/" + name;
+        for (size_t end = root_.size(); end != std::string::npos; end = path.find('/', end + 1)) {
+            if (end > root_.size()) TANIST_TRY(make_directory(path.substr(0, end)));
+            TANIST_TRY(check_trusted_directory(path.substr(0, end)));
+        }
+        TANIST_TRY(replace_file(path, content));
+        return root.is_in_place() ? ok_status() : away();
+    }
+
     std::unique_ptr<ActingAsOwner> act_as_reader() const {
         return as_owner_ ? std::make_unique<ActingAsOwner>(root_) : nullptr;
     }
@@ -126,7 +183,7 @@ class DirectoryStore final : public Store {
             "\n";
         const std::string now = root_ + "\n" + disk + way;
         if (noted == now) {
-            disk_note_fails_.store(false);
+            disk_note_fails_->store(false);
             return ok_status();
         }
         const Result<std::vector<std::string>> names = list_directory(root_);
@@ -135,7 +192,7 @@ class DirectoryStore final : public Store {
             if (disk.empty()) return ok_status();
             // If the database's disk is full, archiving must go on. The next call tries again.
             const Status written = replace_file(disk_note_, view_of(now));
-            if (!disk_note_fails_.exchange(!written) && !written) {
+            if (!disk_note_fails_->exchange(!written) && !written) {
                 note(NoteLevel::warning,
                      "the archive's disk is not recorded, so its unmount may go unnoticed",
                      {{"reason", written.error().message}});
@@ -158,7 +215,9 @@ class DirectoryStore final : public Store {
     const std::string root_;
     const bool as_owner_;
     const std::string disk_note_;
-    mutable std::atomic<bool> disk_note_fails_ = false;
+    std::shared_ptr<std::atomic<bool>> disk_note_fails_ = std::make_shared<std::atomic<bool>>();
+    std::mutex mutex_;
+    std::optional<FileId> found_;  // by the first call; zero: no directory
 };
 
 }  // namespace
@@ -166,7 +225,8 @@ class DirectoryStore final : public Store {
 std::unique_ptr<Store> open_store(const Location& location, int stop_fd,
                                   const std::string& disk_note) {
     if (!location.bucket.empty()) return open_s3_store(location, stop_fd);
-    auto directory = std::make_unique<DirectoryStore>(location, disk_note);
+    auto directory =
+        std::make_unique<DirectoryStore>(location.path, location.read_as_owner, disk_note);
     if (stop_fd < 0) return directory;
     return make_stoppable(std::move(directory), stop_fd);
 }

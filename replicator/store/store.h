@@ -3,6 +3,10 @@
 // An object appears whole or not at all, and it is durable when put() returns. Names are relative
 // to the store's location; slashes separate folders. Any number of threads may use one Store.
 //
+// A directory may be renamed or unmounted at any time, and would then pass for an empty one. So a
+// store keeps to what its first call has found: one directory, or none until put() makes one. While
+// the path leads to anything else, each call gives io.
+//
 // Errors: unreachable (the server does not answer), invalid (it does not accept the credentials),
 // busy (the caller stopped the work), refused (other users can write to the directory), and those
 // of os/file.h. After an error of put() or remove(), the change may have happened.
@@ -35,6 +39,8 @@ class Store {
     // folder that does not exist is empty.
     virtual Result<std::vector<StoredObject>> list(const std::string& folder,
                                                    const std::string& after) = 0;
+    // A store of the same place that has made no call yet. Null: this one will do. Does no I/O.
+    virtual std::unique_ptr<Store> anew() const { return nullptr; }
     // The last write of `disk_note` has failed: see open_store(). Does no I/O.
     virtual bool disk_note_fails() const { return false; }
 };

@@ -161,3 +161,30 @@ def a_discarded_tail_hides_no_later_time_of_a_successor_that_had_just_synced(lab
         lab.wait_archived('b/x.db'), lab.stop('b')
     insert(db, 7), db.close(), lab.stop('a'), start(lab, 'b'), (then := now()), commit(lab, 'b', 4)
     assert restored(lab, '--to-time', then) == [1, 2, 3]
+
+
+@case
+def retention_removes_no_part_of_an_archive_that_is_away_for_a_moment(lab):
+    set_up(lab), lab.connect('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(20000000))')
+    eventually(lambda: glob.glob('archive/*/part/*')), lab.wait_archived('a/x.db'), lab.stop('a')
+    parts, large = glob.glob('archive/*/part/*'), max(glob.glob('archive/*/log/*'), key=os.path.getsize)
+    start(lab, 'a', '--base-every', '200ms')
+    for _ in range(3):
+        (count := len(bases())), commit(lab, 'a', 1), eventually(lambda: len(bases()) > count)
+    lab.stop('a')
+    with lab.failing_disk(CALL_FAILS='waits', STATS_HANG='hangs'):
+        start(lab, 'a', '--base-every', '1h', every='3ms'), commit(lab, 'a', 2), [os.utime(part, (1, 1)) for part in parts]
+    os.symlink('0 wait:*/' + large, 'waits'), (leftover := pathlib.Path(large).with_name('x.zst.new-1')).touch()
+    eventually(lambda: os.path.lexists('waits.seen'))  # only the listing of retention has that file
+    os.symlink(lab.folder + '/.', 'hangs'), os.rename('archive', 'away'), os.remove('waits'), eventually(lambda: os.path.exists('hangs.seen'))
+    os.rename('away', 'archive'), os.remove('hangs'), os.utime(leftover, (1, 1)), eventually(lambda: not leftover.exists())
+    assert all(map(os.path.exists, parts))
+
+
+@case
+def a_restore_takes_no_archive_for_incomplete_that_goes_away(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), os.symlink('0 wait:*/archive/*/base/*', 'waits')
+    with lab.failing_disk(CALL_FAILS='waits'):
+        answer = beside(lab.tanist, 'restore', 'archive', 'out')
+        eventually(lambda: os.path.lexists('waits.seen')), os.rename('archive', 'away'), os.remove('waits')
+    assert 'was moved' in str(answer.result()), answer.result()

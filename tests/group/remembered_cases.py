@@ -346,3 +346,9 @@ def a_running_service_says_that_it_overrides_a_line_with_the_default_value(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_ON_TIMEOUT='degrade'):
         lab.start('a')
     assert 'on_timeout = "degrade" goes before tanist.toml' in lab.must('status', 'a')['notice']
+
+
+@case
+def a_restore_mounts_an_automount_point(lab):
+    lab.mount('debug', '-t', 'debugfs', 'none')
+    assert 'holds no archive' in str(lab.tanist('restore', '--list', lab.folder + '/debug/tracing'))
