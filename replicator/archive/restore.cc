@@ -150,25 +150,36 @@ Result<bool> has_content(const std::string& path) {
     return TANIST_TRY(stat_if_there(path)).bytes > 0;
 }
 
+Error archive_is_absent(const Location& archive) {
+    return refused(archive.path +
+                   " does not exist; mount its disk, or create the directory to "
+                   "begin with an empty database");
+}
+
 // The mount point of a disk that is not mounted is an empty directory.
 Status refuse_unmounted(const Location& archive) {
     if (!archive.bucket.empty()) return ok_status();
     const auto beside = list_directory(directory_of(archive.path));
     if (!beside && may_be_transient(beside.error())) return beside.error();
     if (!beside || !beside->empty()) return ok_status();
-    return refused(archive.path +
-                   " does not exist; mount its disk, or create the directory to "
-                   "begin with an empty database");
+    return archive_is_absent(archive);
 }
 
 // An empty archive lets an empty database begin, and every copy would follow that. So the archive
-// must be on its former disk, and the node must have no replicas.
-Status refuse_empty_start(const Layout& layout, const Location& archive) {
-    if (path_exists(layout.archive_disk()))
-        TANIST_TRY(open_store(archive, -1, layout.archive_disk())->list("", ""));
-    if (TANIST_TRY(read_other_members(layout)).empty()) return ok_status();
-    return refused(to_string(archive) + " is empty, and an empty " + layout.db +
-                   " would empty its replicas; promote one of them, or mount the archive's disk");
+// must be on its former disk, and the node must have no replicas. A directory that this node has
+// used may only be renamed. `found_empty` fails if that directory has come back meanwhile.
+Status refuse_empty_start(const Layout& layout, const Location& archive, Store& found_empty) {
+    const bool was_used = archive.bucket.empty() && path_exists(layout.archive_disk());
+    if (was_used) TANIST_TRY(open_store(archive, -1, layout.archive_disk())->list("", ""));
+    if (!TANIST_TRY(read_other_members(layout)).empty()) {
+        return refused(
+            to_string(archive) + " is empty, and an empty " + layout.db +
+            " would empty its replicas; promote one of them, or mount the archive's disk");
+    }
+    if (!was_used) return ok_status();
+    if (!TANIST_TRY(is_there(archive.path))) return archive_is_absent(archive);
+    TANIST_TRY(found_empty.list("", ""));
+    return ok_status();
 }
 
 // The lock is a private file, because any reader of the database's directory could lock that.
@@ -303,7 +314,8 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     if (!archive) return archive.error();
     if (archive->histories.empty()) {
-        if (whom != RestoreFor::replica) TANIST_TRY(refuse_empty_start(layout, location));
+        if (whom != RestoreFor::replica)
+            TANIST_TRY(refuse_empty_start(layout, location, *archive->store));
         note(NoteLevel::warning, "the archive is empty, so nothing is restored",
              {{"archive", to_string(location)}, {"database", layout.db}});
         return Missing::archive_is_empty;

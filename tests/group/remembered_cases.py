@@ -32,6 +32,13 @@ def an_unmounted_archive_lets_no_empty_database_begin(lab):
 
 
 @case
+def a_renamed_archive_lets_no_empty_database_begin(lab):
+    archive_and_stop(lab), os.remove(A), os.rename('archive', 'away')
+    assert 'create the directory' in shell(lab, 'CREATE TABLE t(v)') and not os.path.exists(A)
+    os.rename('away', 'archive'), start(lab, 'a'), shows(A, 1)
+
+
+@case
 def an_empty_archive_lets_no_empty_database_begin_before_replicas(lab):
     create(A, 1), set_up(lab), lab.must('pause', A), lab.stop('a'), os.remove(A), os.mkdir('archive')
     assert 'would empty its replicas' in shell(lab, 'CREATE TABLE t(v)', ARCHIVE=lab.folder + '/archive', RESTORE_IF_MISSING='true')
