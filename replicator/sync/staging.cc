@@ -70,7 +70,12 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages, bool for_install) 
     const uint64_t bytes_max = place_of(db_pages + 1);
     if (stat.bytes > bytes_max) TANIST_TRY(pages_.truncate(bytes_max));
     file_bytes_ = std::min(stat.bytes, bytes_max);
-    return ok_status();
+    if (!for_install) return ok_status();
+    // An install compares no hashes, and each of its staged pages was durable before its plan.
+    uint32_t last = db_pages;
+    while (last > 0 && !has(last)) --last;
+    file_bytes_ = place_of(last + 1);
+    return refuse_truncated();
 }
 
 // The lost pages would read as zeros. The next sync finds them by their hashes.

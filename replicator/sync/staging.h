@@ -24,6 +24,7 @@ class Staging {
     // Opens the pages that an earlier sync left. Starts anew if there are none, or if their page
     // size, form or key differs. Forgets pages beyond `db_pages`. A disk may never return a block,
     // so pages that cannot be read are removed, unless an install needs them.
+    // corrupt: `for_install` is set, and the file ends before its last staged page.
     Status begin(uint32_t page_bytes, uint32_t db_pages, bool for_install = false);
     // Removes the pages that an earlier sync left if their form or key differs.
     Status keep_own_form();

@@ -236,3 +236,27 @@ def a_replica_that_a_program_has_reset_is_not_promoted(lab):
     (reader := stock(B).thing).executescript('BEGIN; SELECT * FROM t'), reset(B)
     assert 'error' in lab.tanist('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
     assert lab.must('status', B)['role'] == 'replica'
+
+
+def truncate_after_killed_install(lab, is_first):
+    """The replica is killed when its intent says that the install has begun."""
+    with lab.failing_disk(RENAMES_STOP='stop', SYNCS_STOP='next'):
+        create(A, 1, 2, megabytes=1), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
+    if not is_first:
+        start(lab, 'a'), eventually(lambda: 'done at' in open('b.log').read()), lab.stop('a')
+    run(A, 'INSERT INTO t VALUES(3); UPDATE ballast SET b = randomblob(1000000)'), os.symlink('base/install', 'stop'), start(lab, 'a')
+    os.waitpid(pid := lab.nodes['b'].pid, os.WUNTRACED), os.symlink('intent', 'next'), os.kill(pid, signal.SIGCONT)
+    os.waitpid(pid, os.WUNTRACED), lab.kill('b'), os.truncate(B + '-tanist/base/pages', 500_000), start(lab, 'b')
+    follows_again(lab)
+    assert digest(A) == digest(B)
+    assert 'was truncated' in open('b.log').read()
+
+
+@case
+def a_killed_install_makes_no_database_of_truncated_pages(lab):
+    truncate_after_killed_install(lab, is_first=True)
+
+
+@case
+def a_killed_install_updates_no_database_with_truncated_pages(lab):
+    truncate_after_killed_install(lab, is_first=False)
