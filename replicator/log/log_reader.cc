@@ -122,7 +122,11 @@ struct LogReader::State {
             const std::optional<Place> now = place_of(lsn);
             if (!now || now->generation != place->generation) return gone(lsn);
             if (opened.error().code != Errc::not_found) return opened.error();
-            return corrupt(log.segment_path(place->first) + " was removed");
+            // Without the node's directory, a missing file proves nothing about the log.
+            const std::string path = log.segment_path(place->first);
+            const std::string node = directory_of(directory_of(path));
+            return path_exists(node) ? corrupt(path + " was removed")
+                                     : Error{Errc::io, node + " is away"};
         }
         file = std::move(*opened);
         open = *place;

@@ -178,10 +178,12 @@ Result<std::unique_ptr<Replica>> Replica::start(const SqliteApi& api, ReplicaOpt
     const Status runs = state->run();
     if (runs) return std::unique_ptr<Replica>(new Replica(std::move(state)));
     Log* log = state->shared.log.get();
-    if (runs.error().code != Errc::corrupt || log == nullptr ||
-        log->check(log->stat().first, log->end().position.lsn))
-        return runs.error();
+    const bool is_damaged = runs.error().code == Errc::corrupt && log != nullptr &&
+                            !log->check(log->stat().first, log->end().position.lsn);
     const Layout layout(options.db_path);
+    // The paths may lead to nothing, or to the files of another node.
+    if (state->shared.control.was_removed()) return Error{Errc::io, layout.directory + " is away"};
+    if (!is_damaged) return runs.error();
     if (state->shared.applies_late())
         return corrupt(log->damage()->reason + "; move " + layout.log() +
                        " away to sync this replica, which ends its lag");

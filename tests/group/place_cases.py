@@ -231,3 +231,14 @@ def the_second_look_of_an_open_keeps_its_reason(lab):
         raise Skipped('it must give files away')
     os.chmod('.', 0o755), os.makedirs('u/e.db-tanist'), os.chown('u', 1234, 1234), os.chown('u/e.db-tanist', 1234, 1234)
     assert 'belongs to root' in why_not_opened(lab, 'u/e.db')
+
+
+@case
+def a_delayed_replica_that_is_away_during_its_start_takes_no_log_for_removed(lab):
+    os.mkdir('b'), create('a/x.db', 1), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db'), lab.add('a/x.db', 'b')
+    lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1), insert(lab.connect('a/x.db'), 2), shows('b/x.db', 1, 2), lab.stop('a'), lab.stop('b')
+    with lab.failing_disk(CALL_FAILS='waits'):
+        os.symlink('1 wait:*/b/x.db-shm', 'waits')
+        said = beside(lab.refusal, '--db', 'b/x.db', '--listen', lab.endpoint('b'), '--apply-delay', '1h')
+        eventually(lambda: os.path.lexists('waits.seen')), os.rename('b', 'away'), os.remove('waits')
+    assert 'is away' in said.result() and 'was removed' not in said.result(), said.result()
