@@ -90,11 +90,16 @@ void ReplicaLoop::keep_synced(Position synced) {
     static_cast<void>(keep_primary_synced(shared_.layout, synced_file_, synced));
 }
 
+void ReplicaLoop::drop_unreadable(LinkId from, const Error& why) {
+    peer_auth_->report("message refused", why.message);
+    perform_all(receiver_event::Unreadable{from});
+}
+
 void ReplicaLoop::receive_all() {
     while (auto incoming = link_->receive()) {
         auto envelope = decode_envelope(incoming->envelope);
         if (!envelope) {
-            peer_auth_->report("message refused", envelope.error().message);
+            drop_unreadable(incoming->from, envelope.error());
             continue;
         }
         if (!peer_auth_->admits(*incoming, *envelope)) continue;
@@ -105,7 +110,7 @@ void ReplicaLoop::receive_all() {
         if (shared_.host->serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) {
-            peer_auth_->report("message refused", body.error().message);
+            drop_unreadable(incoming->from, body.error());
             continue;
         }
         if (!peer_auth_->is_genuine(*incoming, *envelope, *body)) continue;

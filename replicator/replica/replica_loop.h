@@ -25,6 +25,7 @@ class ReplicaLoop {
   private:
     void run();
     void hear_others();
+    void drop_unreadable(LinkId from, const Error& why);
     void receive_all();
     void promise_poll(const Envelope& data);
     JoinHandler::Followed followed() const;

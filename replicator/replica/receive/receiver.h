@@ -78,6 +78,10 @@ struct AppendAbandoned {
 struct SendFailed {
     LinkId to;
 };
+// A message could not be decoded, and was dropped.
+struct Unreadable {
+    LinkId from;
+};
 struct Durable {
     Lsn lsn;
     bool of_sync = false;  // of the sync's log
@@ -132,15 +136,17 @@ struct Late {
 struct Probe {};
 struct ShuttingDown {};
 }  // namespace receiver_event
-using ReceiverEvent = std::variant<
-    receiver_event::Tick, receiver_event::Received, receiver_event::NotAdmitted,
-    receiver_event::Written, receiver_event::Appended, receiver_event::AppendFailed,
-    receiver_event::AppendAbandoned, receiver_event::SendFailed, receiver_event::Durable,
-    receiver_event::Applied, receiver_event::NeedsSync, receiver_event::SyncLogBegun,
-    receiver_event::SyncLogKept, receiver_event::Adopted, receiver_event::NotAdopted,
-    receiver_event::EpochDurable, receiver_event::SyncWantsRange, receiver_event::SyncAskedAll,
-    receiver_event::SyncInstalled, receiver_event::SyncFailed, receiver_event::Compared,
-    receiver_event::Late, receiver_event::Probe, receiver_event::ShuttingDown>;
+using ReceiverEvent =
+    std::variant<receiver_event::Tick, receiver_event::Received, receiver_event::NotAdmitted,
+                 receiver_event::Written, receiver_event::Appended, receiver_event::AppendFailed,
+                 receiver_event::AppendAbandoned, receiver_event::SendFailed,
+                 receiver_event::Durable, receiver_event::Applied, receiver_event::NeedsSync,
+                 receiver_event::SyncLogBegun, receiver_event::SyncLogKept, receiver_event::Adopted,
+                 receiver_event::NotAdopted, receiver_event::EpochDurable,
+                 receiver_event::SyncWantsRange, receiver_event::SyncAskedAll,
+                 receiver_event::SyncInstalled, receiver_event::SyncFailed,
+                 receiver_event::Compared, receiver_event::Late, receiver_event::Probe,
+                 receiver_event::Unreadable, receiver_event::ShuttingDown>;
 
 namespace receiver_action {
 struct Send {

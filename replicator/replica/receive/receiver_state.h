@@ -52,6 +52,7 @@ struct Receiver::State {
     std::optional<receiver_event::NeedsSync> spoiled;  // a request that came before SyncLogKept
     std::optional<Instant> ack_at;
     bool asked_all = false, stopping = false;
+    bool may_lack_pages = false;  // a message on the link of this sync was dropped
     std::vector<ReceiverAction> out;
 
     // Constructs in place: for a variant moved from a temporary, g++ 12 prints false warnings.
@@ -146,6 +147,9 @@ struct Receiver::State {
         self.late = event.late;
         self.held = event.held;
         if (session) break_session(RefuseCode::unknown_session, "it was told when to apply");
+    }
+    void on(const receiver_event::Unreadable& event) {
+        may_lack_pages |= session && event.from == session->sync_link;
     }
     void on(const receiver_event::Probe&) {
         if (open()) ack_at = now;

@@ -54,7 +54,7 @@ void Receiver::State::begin_sync(const ev::Received& event, const SyncBegin& beg
     sync_begin = begin;
     sync_heard = now;
     last_ask = 0;
-    asked_all = false;
+    asked_all = may_lack_pages = false;
     if (state == ReplicaState::following) state = ReplicaState::needs_sync;
     emit(act::BeginSyncLog{{begin.base, begin.base_chain}, ++sync_logs});
 }
@@ -129,9 +129,12 @@ void Receiver::State::sync_message(const ev::Received& event) {
             return break_session(RefuseCode::unknown_session,
                                  "more pages came than were asked for");
         }
+        // An earlier primary gives no number of pages, so the sink would not notice the loss.
+        const uint64_t offset = event.envelope.offset;
+        if (pages->last && offset == 0 && may_lack_pages)
+            return break_session(RefuseCode::unknown_session, "a message of the sync was damaged");
         asked->second -= pages->pages.size();
         if (pages->last) asks.erase(asked);
-        const uint64_t offset = event.envelope.offset;
         emit(act::SyncGotPages{*pages, offset == 0 ? std::nullopt : std::optional(offset - 1)});
         ask_for_end();
     } else if (auto* end = std::get_if<SyncEnd>(&event.body)) {

@@ -153,6 +153,24 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a sync brings no more pages than w
     CHECK(does<receiver_action::SyncAborted>() != nullptr);
 }
 
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: an answer without a count must have lost nothing") {
+    open_session();
+    open_sync(1);
+    const auto answer = [&](uint32_t ask, uint64_t offset) {
+        const Envelope envelope{.session = 77, .epoch = Epoch(5), .lsn = {}, .offset = offset};
+        receiver.step(receiver_event::SyncWantsRange{1, SyncAsk{ask, 1, 3, {}}}, now);
+        actions = receiver.step(
+            receiver_event::Received{3, envelope, SyncPages{ask, true, 512, {1}, {}}}, now);
+        return does<receiver_action::SyncGotPages>() != nullptr;
+    };
+    receiver.step(receiver_event::Unreadable{9}, now);  // of a stranger
+    CHECK(answer(1, 0));
+    receiver.step(receiver_event::Unreadable{3}, now);
+    CHECK(answer(2, 2));  // the sink compares the count
+    CHECK_FALSE(answer(3, 0));
+    CHECK(does<receiver_action::SyncAborted>() != nullptr);
+}
+
 TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a primary cannot queue comparisons without bound") {
     const receiver_event::Received ask{
         1, {.session = 77, .epoch = Epoch(5), .lsn = {}}, SyncAsk{4, 1, 8, {}}};
