@@ -15,7 +15,7 @@ std::string path_in(const std::string& directory) { return directory + "/install
 Bytes encode(const InstallPlan& plan) {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.fields(kPlanMagic, kPlanVersion, plan.replaces ? kPlanReplaces : uint32_t{0});
+    out.fields(kPlanMagic, kPlanVersion, plan.staged << 1 | (plan.replaces ? kPlanReplaces : 0));
     out.fields(plan.page_bytes, plan.db_pages, plan.digest, plan.base, plan.end);
     out.checksum();
     return bytes;
@@ -39,7 +39,8 @@ Result<InstallPlan> read_install_plan(const std::string& directory) {
     uint32_t flags = 0;
     in.fields(constant, constant, flags, plan.page_bytes, plan.db_pages, plan.digest, plan.base,
               plan.end);
-    plan.replaces = flags == kPlanReplaces;
+    plan.replaces = (flags & kPlanReplaces) != 0;
+    plan.staged = flags >> 1;
     if (in.ok() && bytes == encode(plan)) return plan;
     return corrupt(path_in(directory) + " is damaged, or of another version");
 }

@@ -19,8 +19,12 @@ struct InstallPlan {
     // Tells whether the file is still the one that the install builds on. It covers the pages that
     // stay in place. With `replaces` it is digest_of_file() of the new file. 0: not known.
     uint32_t digest = 0;
+    uint32_t staged = 0;  // staged_in_plan() of the number of staged pages. 0: not known
     bool operator==(const InstallPlan&) const = default;
 };
+
+// 31 bits that are never all 0. An install compares no hashes, so only this vouches for `have`.
+inline uint32_t staged_in_plan(uint32_t pages) { return pages % INT32_MAX + 1; }
 
 // Of inode and mtime. An old copy of the same database may have the same page 1 and size.
 uint32_t digest_of_file(const FileStat& file);

@@ -231,6 +231,12 @@ std::vector<uint32_t> Staging::list(uint32_t last) const {
     return pages;
 }
 
+uint32_t Staging::count(uint32_t last) const {
+    uint32_t pages = 0;
+    for (uint32_t pgno = last; pgno > 0; --pgno) pages += has(pgno);
+    return pages;
+}
+
 // Pages on another file system than the database cannot be renamed, so they are copied too.
 Status Staging::become_database(uint32_t db_pages, bool is_first, const Announce& announce) {
     const auto check_path = [&] {

@@ -47,6 +47,7 @@ class Staging {
     Status resume(uint32_t first, MutableBytes images);
     // Staged pages up to `last`, ascending.
     std::vector<uint32_t> list(uint32_t last) const;
+    uint32_t count(uint32_t last) const;  // of that list
     // Turns the staged pages into the database; afterwards nothing is staged. Plain pages are
     // renamed. Sealed pages, and pages on another file system, are first copied beside the
     // database, so for a while both exist. After an error they are still staged. `announce` gets

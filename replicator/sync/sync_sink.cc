@@ -277,7 +277,8 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
                            .page_bytes = began_.page_bytes,
                            .db_pages = db_pages,
                            .replaces = replaces_,
-                           .digest = digest};
+                           .digest = digest,
+                           .staged = staged_in_plan(staging_.count(db_pages))};
     TANIST_TRY(write_plan(plan, applier != nullptr ? &applier->handle() : old_copy_.get(), intent));
     if (replaces_) {
         TANIST_TRY(replace_database(plan, intent));
@@ -336,6 +337,8 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
               .page_bytes = plan.page_bytes,
               .db_pages = plan.db_pages};
     TANIST_TRY(staging_.begin(plan.page_bytes, plan.db_pages, /*for_install=*/true));
+    if (plan.staged != 0 && plan.staged != staged_in_plan(staging_.count(plan.db_pages)))
+        return corrupt("the list of a sync's pages was truncated or changed");
     if (plan.replaces) {
         TANIST_TRY(replace_database(plan, intent));
         return end_install();

@@ -238,7 +238,7 @@ def a_replica_that_a_program_has_reset_is_not_promoted(lab):
     assert lab.must('status', B)['role'] == 'replica'
 
 
-def truncate_after_killed_install(lab, is_first):
+def truncate_after_killed_install(lab, is_first, name='pages', size=500_000):
     """The replica is killed when its intent says that the install has begun."""
     with lab.failing_disk(RENAMES_STOP='stop', SYNCS_STOP='next'):
         create(A, 1, 2, megabytes=1), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
@@ -246,7 +246,7 @@ def truncate_after_killed_install(lab, is_first):
         start(lab, 'a'), eventually(lambda: 'done at' in open('b.log').read()), lab.stop('a')
     run(A, 'INSERT INTO t VALUES(3); UPDATE ballast SET b = randomblob(1000000)'), os.symlink('base/install', 'stop'), start(lab, 'a')
     os.waitpid(pid := lab.nodes['b'].pid, os.WUNTRACED), os.symlink('intent', 'next'), os.kill(pid, signal.SIGCONT)
-    os.waitpid(pid, os.WUNTRACED), lab.kill('b'), os.truncate(B + '-tanist/base/pages', 500_000), start(lab, 'b')
+    os.waitpid(pid, os.WUNTRACED), lab.kill('b'), os.truncate(f'{B}-tanist/base/{name}', size), start(lab, 'b')
     follows_again(lab)
     assert digest(A) == digest(B)
     assert 'was truncated' in open('b.log').read()
@@ -260,3 +260,8 @@ def a_killed_install_makes_no_database_of_truncated_pages(lab):
 @case
 def a_killed_install_updates_no_database_with_truncated_pages(lab):
     truncate_after_killed_install(lab, is_first=False)
+
+
+@case
+def a_killed_install_believes_no_truncated_list_of_its_pages(lab):
+    truncate_after_killed_install(lab, is_first=False, name='have', size=16)
