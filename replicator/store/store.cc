@@ -1,5 +1,6 @@
 #include "replicator/store/store.h"
 
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <mutex>
@@ -30,6 +31,11 @@ std::string disk_of(const std::string& root) {
     const std::string birth = birth_of(directory);
     const Result<std::string> volume = volume_of(directory);
     return birth.empty() || !volume ? birth : birth + *volume;
+}
+
+// An empty disk has a lost+found, and a mount point may have other files.
+bool is_name_of_history(const std::string& name) {
+    return name.size() == 32 && name.find_first_not_of("0123456789abcdef") == std::string::npos;
 }
 
 // Only the store's own directory is created, never its parent: that may be on a disk that is not
@@ -170,7 +176,7 @@ class DirectoryStore final : public Store {
         return ok_status();
     }
 
-    // A store with content is accepted on any disk, because it may have been moved there.
+    // A store with a history is accepted on any disk, because it may have been moved there.
     Status check_disk() const {
         if (disk_note_.empty() || !path_exists(directory_of(root_))) return ok_status();
         const std::string disk = disk_of(root_);
@@ -188,7 +194,7 @@ class DirectoryStore final : public Store {
         }
         const Result<std::vector<std::string>> names = list_directory(root_);
         if (!names && names.error().code != Errc::not_found) return names.error();
-        if (names && !names->empty()) {
+        if (names && std::ranges::any_of(*names, is_name_of_history)) {
             if (disk.empty()) return ok_status();
             // If the database's disk is full, archiving must go on. The next call tries again.
             const Status written = replace_file(disk_note_, view_of(now));

@@ -359,3 +359,10 @@ def a_running_service_says_that_it_overrides_a_line_with_the_default_value(lab):
 def a_restore_mounts_an_automount_point(lab):
     lab.mount('debug', '-t', 'debugfs', 'none')
     assert 'holds no archive' in str(lab.tanist('restore', '--list', lab.folder + '/debug/tracing'))
+
+
+@case
+def a_new_disk_with_a_lost_and_found_lets_no_empty_database_begin(lab):
+    lab.small_disk('disk'), archive_and_stop(lab, 'disk'), os.remove(A), subprocess.run(['umount', 'disk'], check=True)
+    lab.small_disk('disk'), os.mkdir('disk/lost+found')
+    assert 'mount the disk' in shell(lab, 'CREATE TABLE t(v)') and not os.path.exists(A)
