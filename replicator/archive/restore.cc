@@ -150,6 +150,11 @@ Result<bool> has_content(const std::string& path) {
     return TANIST_TRY(stat_if_there(path)).bytes > 0;
 }
 
+Error wal_may_have_more(const Layout& layout) {
+    return refused(layout.db +
+                   "-wal may have more than the archive; put its database back, or move it away");
+}
+
 Error archive_is_absent(const Location& archive) {
     return refused(archive.path +
                    " does not exist; mount its disk, or create the directory to "
@@ -176,6 +181,9 @@ Status refuse_empty_start(const Layout& layout, const Location& archive, Store& 
             to_string(archive) + " is empty, and an empty " + layout.db +
             " would empty its replicas; promote one of them, or mount the archive's disk");
     }
+    // SQLite deletes the WAL of an empty database.
+    if (!is_missing_or_empty(layout.db + "-wal") && !TANIST_TRY(has_content(layout.db)))
+        return wal_may_have_more(layout);
     if (!was_used) return ok_status();
     if (!TANIST_TRY(is_there(archive.path))) return archive_is_absent(archive);
     TANIST_TRY(found_empty.list("", ""));
@@ -210,11 +218,7 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
             " may have more than the archive; promote one of them, or, if all are lost: " +
             by_hand);
     }
-    if (path_exists(layout.db + "-wal")) {
-        return refused(
-            layout.db +
-            "-wal may have more than the archive; put its database back, or move it away");
-    }
+    if (path_exists(layout.db + "-wal")) return wal_may_have_more(layout);
     const auto log = walk_log(layout.log(), keys.empty() ? nullptr : keys.front(), false, {});
     if (!log && log.error().code == Errc::io) return log.error();
     if (!log || log->group != span.history.group() || log->end.position <= span.end)

@@ -366,3 +366,11 @@ def a_new_disk_with_a_lost_and_found_lets_no_empty_database_begin(lab):
     lab.small_disk('disk'), archive_and_stop(lab, 'disk'), os.remove(A), subprocess.run(['umount', 'disk'], check=True)
     lab.small_disk('disk'), os.mkdir('disk/lost+found')
     assert 'mount the disk' in shell(lab, 'CREATE TABLE t(v)') and not os.path.exists(A)
+
+
+@case
+def an_empty_archive_removes_no_wal_that_was_left(lab):
+    archive_and_stop(lab), start(lab, 'a'), lab.program(A, 'INSERT INTO t VALUES(2)')
+    lab.kill('a'), lab.processes[-1].kill(), lab.processes[-1].wait()
+    os.rename(A, 'kept.db'), os.rename('archive', 'old'), os.mkdir('archive')
+    assert '-wal may have more' in shell(lab, 'CREATE TABLE n(v)') and os.path.exists(A + '-wal')
