@@ -348,13 +348,27 @@ def a_group_takes_new_databases_after_its_highest_file_id(lab):
     lab.stop('a'), lab.start('a'), become_equal('a', 'b'), lab.must('verify', 'a')
 
 
+def open_many(lab, count, limit):
+    create('model', 1), [shutil.copy('model', f'a/{number}.db') for number in range(count)], lab.cluster()
+    resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_NOFILE, (limit, limit))
+    dbs = [lab.connect(f'a/{number}.db') for number in range(count)]
+    [insert(db, 2) for db in dbs], shows(f'b/{count - 1}.db', 1, 2)
+    return dbs
+
+
 @case
 def a_switchover_leaves_descriptors_for_the_log(lab):
-    create('model', 1), [shutil.copy('model', f'a/{number}.db') for number in range(200)], lab.cluster()
-    resource.prlimit(lab.nodes['a'].pid, resource.RLIMIT_NOFILE, (400, 400))
-    dbs = [lab.connect(f'a/{number}.db') for number in range(200)]
-    [insert(db, 2) for db in dbs], shows('b/199.db', 1, 2)
+    dbs = open_many(lab, 200, limit=400)
     for words in ['--dry-run'], []:
         assert 'LimitNOFILE' in str(lab.tanist('switchover', 'a', '--to', 'b', *words))
     assert 'Too many open files' not in open('a.log').read()
     [db.close() for db in dbs[50:]], lab.must('switchover', 'a', '--to', 'b')
+
+
+@case
+def a_switchover_within_its_descriptors_loses_no_commit(lab):
+    dbs = open_many(lab, 280, limit=1024)
+    writer = concurrent.futures.ThreadPoolExecutor().submit(write_until_refused, lambda: stock('a/99.db'))
+    eventually(lambda: len(values('a/99.db')) > 9), lab.must('switchover', 'a', '--to', 'b')
+    shows('b/99.db', 1, 2, *writer.result()[0])
+    assert 'Too many open files' not in open('a.log').read() and dbs

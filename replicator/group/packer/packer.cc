@@ -71,8 +71,7 @@ Packer::~Packer() {
     wake_.signal();
     if (thread_.joinable()) thread_.join();
     if (draining_ && static_cast<Role>(control_->role.load()) == Role::fenced) {
-        // A program that waits for one of our locks must not get it. The unpacker marks the rest.
-        for (auto& [name, work] : work_) static_cast<void>(set_mark(name, work.view, true));
+        mark_held_files();  // the unpacker marks the rest
     } else if (!draining_ && leads_.load()) {
         listen();
         long_steps_.hurry(boot_now());

@@ -156,6 +156,14 @@ void Packer::resume() {
     wake_.signal();
 }
 
+// The files that a drain holds get their marks before their writers go on. A mark needs a
+// connection, and the descriptors may not suffice for all at once. A later step repeats a failure.
+void Packer::mark_held_files() {
+    for (auto& [name, work] : work_) {
+        if (set_mark(name, work.view, true)) work.view.close();
+    }
+}
+
 Status Packer::set_writable(bool writable) {
     const auto lock = enter();
     if (!writable && gate_ == Gate::packing) return ok_status();
@@ -166,10 +174,7 @@ Status Packer::set_writable(bool writable) {
         behind_fence_.clear();
         ledger_.set_problem(kChangedBehindFence, ok_status());
     }
-    // The files that a drain holds get their marks before their writers go on.
-    for (auto& [name, work] : work_) {
-        if (draining_ && !writable) static_cast<void>(set_mark(name, work.view, true));
-    }
+    if (draining_ && !writable) mark_held_files();
     if (!is_repeated) {
         not_before_ = {};
         clear_work();
