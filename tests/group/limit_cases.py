@@ -372,3 +372,13 @@ def a_switchover_within_its_descriptors_loses_no_commit(lab):
     eventually(lambda: len(values('a/99.db')) > 9), lab.must('switchover', 'a', '--to', 'b')
     shows('b/99.db', 1, 2, *writer.result()[0])
     assert 'Too many open files' not in open('a.log').read() and dbs
+
+
+@case
+def left_over_wals_of_large_files_leave_descriptors_for_the_log(lab):
+    create('model', 1), os.truncate('model', 5 << 20), (paths := [f'a/{number}.db' for number in range(150)])
+    [subprocess.run(['cp', '--sparse=always', 'model', path]) for path in paths], lab.must('init', 'a')
+    script = f'import os, sqlite3; dbs = [sqlite3.connect(one).executescript("INSERT INTO t VALUES(2)") for one in {paths}]; os._exit(0)'
+    subprocess.run([sys.executable, '-c', script], check=True)
+    lab.spawn(['prlimit', '--nofile=400', lab.build + '/tanistd', '--db', 'a'], 'a.log'), eventually(lambda: not glob.glob('a/*.db-wal'))
+    assert 'Too many open files' not in open('a.log').read()

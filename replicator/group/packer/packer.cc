@@ -54,7 +54,6 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
       has_configured_patterns_(check_configured(patterns, configured)),
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
-    allow_many_descriptors();
     comparison_.resume(ledger_.names());
     const std::string extra = watch_.patterns().first_missing_in(configured);
     if (extra.empty() || configured == Patterns()) return;

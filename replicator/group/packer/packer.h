@@ -273,6 +273,7 @@ class Packer {
     std::optional<Instant> prefetch(const std::string& name, const Work& work);
     std::optional<Instant> is_full_since(Lookups::Disk disk) const;
     bool take_thread(const Work& work);
+    bool puts_recovery_off(Work& work);
     bool may_be_copy(const std::string& name, const Work& work) const;
     void wait_for_disk(const std::string& name, Work& work, Instant since);
     Status check_reads(Nanos longest) const;
@@ -350,6 +351,8 @@ class Packer {
     std::array<Queue, 4> queue_order_{Queue::awaited, Queue::commits, Queue::costly, Queue::bulk};
     bool awaited_goes_first_ = true;  // alternates with each long step
     size_t jobs_ = 0;
+    size_t kept_ = 0;  // connections to files that no program uses; each costs six descriptors
+    const size_t kept_max_ = allow_many_descriptors() / 16;
     std::multiset<Lookups::Disk> in_background_;  // one for each thread; see take_thread()
     std::vector<std::pair<Lookups::Disk, Instant>> overdue_reads_;  // when each began
     Gate gate_ = Gate::closed;

@@ -77,6 +77,21 @@ bool Packer::take_thread(const Work& work) {
     return true;
 }
 
+// A slow recovery would delay the other files, so it gets a thread. A large file keeps its
+// connection until its write-back has had a thread. All programs may end at once, and those
+// connections must leave descriptors for the log and the sockets.
+bool Packer::puts_recovery_off(Work& work) {
+    FileView& view = work.view;
+    if (view.is_left_over() && !view.is_kept() && !work.is_awaited()) {
+        const Result<FileStat> file = stat_path(view.path());
+        // A program may have recovered the file since the last look.
+        if (file && file->bytes >= limits::kLargeFileBytes && !view.refresh() &&
+            view.is_left_over() && ++kept_ > kept_max_)
+            return true;
+    }
+    return view.is_slow_to_recover() && (!take_thread(work) || view.begin_recovery());
+}
+
 // For a file that has had no look since its change.
 bool Packer::may_be_copy(const std::string& name, const Work& work) const {
     return !ledger_.files().contains(name) || (work.reported_since.ns != 0 && !work.has_commits);

@@ -219,9 +219,7 @@ Status Packer::refresh(const std::string& name, Work& work) {
     const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
     const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
     const bool starves = busy_for >= (view.is_left_over() ? kRecoverAfter : kPinAfter);
-    // A large recovery would delay the other files.
-    if (view.recovers() || (starves && !draining_ && view.is_slow_to_recover() &&
-                            (!take_thread(work) || view.begin_recovery())))
+    if (view.recovers() || (starves && !draining_ && puts_recovery_off(work)))
         return Error{Errc::busy, name + " has a WAL or journal that is not recovered yet"};
     if (starves && view.is_left_over() && !draining_ && !lookups_.probe_disk(name))
         return hangs(view.path());

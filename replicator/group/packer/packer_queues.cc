@@ -109,7 +109,7 @@ Nanos Packer::until_due() const {
 
 // Queues the files that need only a step, and notes what the others hold.
 void Packer::survey_active() {
-    jobs_ = 0;
+    jobs_ = kept_ = 0;
     in_background_.clear();
     overdue_reads_.clear();
     unfinished_.clear();
@@ -117,6 +117,7 @@ void Packer::survey_active() {
         const std::string& name = *next->first;
         Work& work = *(next++)->second;
         jobs_ += work.job.has_value();
+        kept_ += work.view.is_kept() && !work.view.has_other_users();
         if (work.view.writes_back() || work.view.recovers() || is_running(work.saving))
             in_background_.insert(work.disk);
         if (const BoundedReader& reader = work.view.reader(); reader.is_reading())
