@@ -8,6 +8,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/primary_endpoint.h"
+#include "replicator/group/directory.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/log_key.h"
@@ -105,6 +106,7 @@ Status Node::open() {
     control_.set_notice(Topic::stop, "");
     control_.show_use();
     TANIST_TRY(open_log_key());
+    if (layout_.is_group()) allow_many_descriptors();  // a port takes its share from this limit
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that
     // creates the socket.
     Status listening = ok_status();

@@ -7,6 +7,7 @@ import struct
 import uuid
 
 from groups import *
+from member_cases import keyed_cluster
 
 
 def single_pair(lab):
@@ -382,3 +383,15 @@ def left_over_wals_of_large_files_leave_descriptors_for_the_log(lab):
     subprocess.run([sys.executable, '-c', script], check=True)
     lab.spawn(['prlimit', '--nofile=400', lab.build + '/tanistd', '--db', 'a'], 'a.log'), eventually(lambda: not glob.glob('a/*.db-wal'))
     assert 'Too many open files' not in open('a.log').read()
+
+
+@case
+def a_busy_replica_keeps_its_port_open(lab):
+    create('model', 1), [shutil.copy('model', f'a/{number}.db') for number in range(250)]
+    if (hard := (limits := resource.getrlimit(resource.RLIMIT_NOFILE))[1]) < 8192:
+        raise Skipped('it needs 8,192 descriptors')
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, hard)), keyed_cluster(lab, 'ab'), resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    dbs = [lab.connect(f'a/{number}.db').executescript('PRAGMA synchronous=OFF') for number in range(250)]
+    eventually(lambda: [(insert(db, 2), time.sleep(0.002)) for db in dbs] and len(lab.open_files('b')) > 700)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 2048), hard))
+    assert 'too many connections' not in open('b.log').read()
