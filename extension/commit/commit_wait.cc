@@ -13,6 +13,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 #include "replicator/shm/bypass.h"
 #include "replicator/shm/failed_wal_sync.h"
 #include "replicator/shm/prepare_slot.h"
@@ -73,6 +74,17 @@ Status begin_to_wait(DatabaseFile& file, sqlite3_file* real) {
     TANIST_TRY(sync_files());
     TANIST_TRY(make_waited(file.layout, file.control));
     return sync_files();
+}
+
+// A request that was never sent would pass for a timeout of the replicas, and might degrade the
+// group. After any other failure, the wait finds the FIFO of the next daemon.
+Status prepare_request(DatabaseFile& file) {
+    if (file.wake_pipe.is_open()) return ok_status();
+    const ActingAsOwner owner(file.layout.directory);
+    Result<WakePipe> found = WakePipe::find(file.layout.requests());
+    if (found) file.wake_pipe = std::move(*found);
+    if (found || !lacks_descriptors(found.error())) return ok_status();
+    return std::move(found).error().in("no commit can wait; raise this program's ulimit -n");
 }
 
 }  // namespace
@@ -151,6 +163,9 @@ int CommitWait::may_wait(DatabaseFile& file, sqlite3_file* real) {
     }
     if (possible.ok() && !marked_ && !file.in_group() && !path_exists(file.layout.waited()))
         possible = begin_to_wait(file, real);
+    if (possible.ok() && file.in_group() && !is_ordered &&
+        !is_given_up(file.control, file.control->degraded, file.policy().rule))
+        possible = prepare_request(file);
     if (!possible.ok()) {
         file.last_error = possible.error().message;
         log_line(file, file.last_error);

@@ -61,9 +61,11 @@ Result<WakePipe> WakePipe::find(const std::string& path) {
     found.fd_ = OwnedFd(above_standard_streams(
         ::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY)));
     struct stat is {};
-    if (!found.fd_ || ::fstat(found.fd(), &is) != 0)
-        return Error{errno == ENOENT ? Errc::not_found : Errc::io,
-                     path + " cannot be opened: " + std::strerror(errno)};
+    if (!found.fd_ || ::fstat(found.fd(), &is) != 0) {
+        const int reason = errno;
+        return Error{reason == ENOENT ? Errc::not_found : Errc::io,
+                     path + " cannot be opened: " + std::strerror(reason), reason};
+    }
     if (!S_ISFIFO(is.st_mode) || !is_trusted_user(is.st_uid))
         return invalid(path + " is no FIFO of ours; remove it");
     return found;

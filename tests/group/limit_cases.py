@@ -395,3 +395,14 @@ def a_busy_replica_keeps_its_port_open(lab):
     eventually(lambda: [(insert(db, 2), time.sleep(0.002)) for db in dbs] and len(lab.open_files('b')) > 700)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 2048), hard))
     assert 'too many connections' not in open('b.log').read()
+
+
+@case
+def a_program_without_descriptors_degrades_no_group(lab):
+    create('a/x.db'), lab.cluster(ack='durable:1', ack_timeout='2s', on_timeout='degrade')
+    insert(lab.connect('a/x.db'), 0), (db := lab.connect('a/x.db')).execute('SELECT * FROM t').fetchall()
+    limits = resource.prlimit(0, resource.RLIMIT_NOFILE, (0, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    code = failure(db, 'INSERT INTO t VALUES(1)')
+    resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+    assert code and values('a/x.db') == [0]
+    insert(db, 2), shows('b/x.db', 0, 2)
