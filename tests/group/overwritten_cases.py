@@ -291,3 +291,12 @@ def a_restart_joins_the_former_wal_to_an_exact_copy(lab):
     db = open_in_a_group(lab)
     shutil.copy(A, 'copy'), os.rename('copy', A), db.close(), eventually(lambda: 'restart tanistd' in str(lab.databases('a')))
     lab.stop('a'), lab.start('a'), insert(lab.waiting(A, 'applied:1'), 3), shows(B, 1, 2, 3)
+
+
+@case
+def a_restore_that_was_seen_keeps_the_former_state_after_a_restart(lab):
+    lab.small_disk('a'), create('old', 1, megabytes=8), create('a/x.db', 1, 2), lab.cluster()
+    pathlib.Path('a/fill').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
+    shutil.copyfile('old', 'a/x.db'), eventually(lambda: lab.databases('a')['problems'])
+    lab.stop('a'), os.remove('a/fill'), lab.start('a'), shows('b/x.db', 1)
+    assert removed('b') == [[1, 2]]

@@ -265,6 +265,8 @@ void Packer::record_bypass(const DirectoryWatch::Change& change, Work& work,
     work.bypassed_at = work.changed_at;
     work.suspects = {};
     known.place.stamp_counts = false;
+    // The next daemon could not tell a cp from a commit. A file without a life is another database.
+    if (work.overwritten && !known.place.in_rollback_mode) known.life = 0;
     ledger_.set(change.name, known);
 }
 
