@@ -27,17 +27,6 @@ bool continues_wal(const PackedFile& packed, const FilePlace& now) {
     return wal_end_of(now) >> 32 == packed.wal_end >> 32 && wal_end_of(now) >= packed.wal_end;
 }
 
-// A WAL ends only after a checkpoint, and a checkpoint writes the file. A power cut may take the
-// time of an earlier checkpoint. Then only a WAL that is the same, and shorter, proves a loss.
-bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
-    if (continues_wal(packed, now) || !now.stamp_counts || packed.modified_ns == 0 ||
-        packed.identity != now.stamp.identity())
-        return false;
-    const bool is_same_wal = wal_end_of(now) >> 32 == packed.wal_end >> 32;
-    return is_same_wal ? now.stamp.modified_ns <= packed.modified_ns
-                       : now.stamp.modified_ns == packed.modified_ns;
-}
-
 // Whether the file was written beside a WAL that has every commit since the packed state. After a
 // boot, the WAL may have lost some.
 bool is_touched(const PackedFile& packed, const KnownFile& known, const FilePlace& now) {
@@ -48,6 +37,17 @@ bool is_touched(const PackedFile& packed, const KnownFile& known, const FilePlac
 }
 
 }  // namespace
+
+// A WAL ends only after a checkpoint, and a checkpoint writes the file. A power cut may take the
+// time of an earlier checkpoint. Then only a WAL that is the same, and shorter, proves a loss.
+bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
+    if (continues_wal(packed, now) || !now.stamp_counts || packed.modified_ns == 0 ||
+        packed.identity != now.stamp.identity())
+        return false;
+    const bool is_same_wal = wal_end_of(now) >> 32 == packed.wal_end >> 32;
+    return is_same_wal ? now.stamp.modified_ns <= packed.modified_ns
+                       : now.stamp.modified_ns == packed.modified_ns;
+}
 
 // A power cut can empty a WAL, too. So a file with later commits stays the truth, and so does one
 // whose program may still be writing the removed WAL.

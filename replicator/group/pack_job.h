@@ -14,6 +14,8 @@ struct Suspects {
     PageList pages;
 };
 
+// True if the file lacks packed commits that only its WAL had. Any write to the file hides that.
+bool has_lost_wal(const PackedFile& packed, const FilePlace& now);
 // True if the WAL with the last packed commits is gone, and nobody has written the database at
 // `path` since. A restore by `cp -p` or `mv` changes the time of the inode. `users` keeps
 // a search for the next call.

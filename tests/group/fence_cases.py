@@ -44,3 +44,48 @@ def a_fenced_group_takes_no_new_pattern(lab):
     create(A, 1), create('a/y.data', 2), lab.cluster(), lab.must('fence', 'a'), lab.stop('a')
     assert 'unfence' in str(lab.tanist('init', 'a', '--pattern=*.db', '--pattern=*.data'))
     assert not is_read_only('a/y.data')
+
+
+@case
+def a_fenced_group_names_the_restore_of_a_damaged_file(lab):
+    create(A, 1), create('good', 7), lab.cluster(), pathlib.Path(A).write_bytes(b'x' * 8192)
+    eventually(lambda: lab.databases('a')['problems']), lab.must('fence', 'a'), os.rename('good', A)
+    eventually(lambda: 'behind the fence: x.db;' in lab.problems('a'))
+
+
+@case
+def a_fenced_group_names_no_file_for_its_mode_or_its_readers(lab):
+    create(A, 1), create('a/y.db', 1), pathlib.Path('a/junk.db').write_bytes(b'x' * 8192), lab.cluster()
+    insert(db := lab.connect(A), 2), lab.must('fence', 'a'), lab.stop('a'), lab.start('a')
+    os.chmod(A, 0o640), os.link(A, 'snapshot'), db.close(), values(A), os.remove('a/y.db')
+    eventually(lambda: 'behind the fence: y.db;' in lab.problems('a'))
+
+
+@case
+def a_wal_that_is_lost_behind_a_fence_is_saved(lab):
+    create(A, 1), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(2)'), (program := lab.processes[-1]), shows(B, 1, 2)
+    lab.must('fence', 'a'), lab.stop('a'), program.kill(), program.wait(), os.remove(A + '-wal'), os.remove(A + '-shm')
+    lab.start('a'), eventually(lambda: is_read_only(A)), lab.must('unfence', 'a'), shows(B, 1)
+    assert lab.saved('a') == removed('b') == [[1, 2]]
+
+
+@case
+def the_doctor_of_a_replica_forgets_what_was_behind_in_its_term(lab):
+    create(A, 1), create('a/y.db', 1), lab.cluster()
+    with lab.write_lock(B):
+        run(A, 'INSERT INTO t VALUES(2)'), eventually(lambda: lab.databases('b')['problems']), lab.fail_over()
+        eventually(lambda: os.path.exists('b/.group-tanist/behind'))
+        lab.start('a'), lab.streams('b'), lab.must('switchover', 'b', '--to', lab.endpoint('a'))
+    shows(B, 1, 2), lab.streams('a'), lab.stop('b')
+    assert 'may lack commits' not in str(lab.tanist('doctor', 'b'))
+
+
+@case
+def a_wal_that_is_lost_behind_an_unfinished_fence_is_saved(lab):
+    create('model', 1), [shutil.copy('model', f'a/{name}.db') for name in [*range(300), 'x', 'y']], lab.cluster()
+    lab.program(A, 'INSERT INTO t VALUES(2)'), (program := lab.processes[-1]), shows(B, 1, 2)
+    with lab.write_lock('a/y.db'):
+        lab.tanist('fence', 'a'), lab.kill('a')
+    program.kill(), program.wait(), os.remove(A + '-wal'), os.remove(A + '-shm')
+    lab.start('a'), eventually(lambda: open(A, 'rb').read(20)[18] > 2), lab.must('unfence', 'a'), shows(B, 1)
+    assert lab.saved('a') == removed('b') == [[1, 2]]

@@ -283,10 +283,11 @@ class Packer {
     void record_behind_fence(const DirectoryWatch::Change& change);
     Result<std::vector<std::string>> list_open_files();
     void mark_held_files();
+    void remember_lost_wal(const std::string& name, const FileView& view, Pack& pack);
     static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);
-    Status set_mark(const std::string& name, FileView& view, bool marked);
+    Status set_mark(const std::string& name, FileView& view, bool marked, Pack* pack = nullptr);
 
     const SqliteApi& api_;
     const Layout layout_;

@@ -230,7 +230,16 @@ void Packer::report_unmarked(Error why) {
     ledger_.set_problem(".", std::move(why).in("a database may lack its read-only mark"));
 }
 
-Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
+// A fence's mark goes with the WAL that has it. The next mark would hide that loss from the job.
+void Packer::remember_lost_wal(const std::string& name, const FileView& view, Pack& pack) {
+    const auto packed = pack.find(name);
+    if (!packed || !*packed || !has_lost_wal(**packed, view.place())) return;
+    unsaved_tags_.insert(std::to_string((*packed)->tag));
+    record_losses();
+}
+
+// `pack`: if no job has just looked at the file, a lost WAL shows against this pack.
+Status Packer::set_mark(const std::string& name, FileView& view, bool marked, Pack* pack) {
     if (behind_.contains(name)) return ok_status();
     KnownFile known = ledger_.get(name);
     const std::string path = layout_.path_of(name);
@@ -257,6 +266,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     }
     if (!marked && TANIST_TRY(has_foreign_mark(view, known))) overwritten_.insert(name);
     const bool is_marked = TANIST_TRY(view.is_marked());
+    if (!is_marked && pack != nullptr) remember_lost_wal(name, view, *pack);
     if (is_marked != marked && !TANIST_TRY(view.successor()))
         TANIST_TRY(view.set_mark(marked, known.place));
     if (!draining_) view.release();

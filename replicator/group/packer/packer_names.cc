@@ -498,13 +498,18 @@ Status Packer::mark_all() {
     if (gate_ != Gate::closed) ledger_.set_problem(".wals", ok_status());
     if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
     if (!draining_) spare_removed_wals(names);
+    std::unique_ptr<Pack> pack;
+    if (!is_writable()) {  // the fence must hold even without the pack
+        if (auto opened = Pack::open_to_read(api_, layout_.db)) pack = std::move(*opened);
+    }
     for (const std::string& name : names) {
         // The close of a second view would drop the locks of the first.
         const auto work = work_.find(name);
         FileView own(api_, layout_.path_of(name));
         if (work == work_.end() || !work->second.job) {
             FileView& view = work == work_.end() ? own : activate(name).view;
-            if (const Status set = set_mark(name, view, !is_writable()); !set) outcome = set;
+            if (const Status set = set_mark(name, view, !is_writable(), pack.get()); !set)
+                outcome = set;
         } else if (!ledger_.get(name).marked) {
             outcome = Error{Errc::busy, name + " is still being read"};
         }
