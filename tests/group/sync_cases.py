@@ -265,3 +265,16 @@ def a_killed_install_updates_no_database_with_truncated_pages(lab):
 @case
 def a_killed_install_believes_no_truncated_list_of_its_pages(lab):
     truncate_after_killed_install(lab, is_first=False, name='have', size=16)
+
+
+def force_promotion(lab):
+    lab.must('promote', B, '--force', '--accept-loss', '--yes', '--assert-fenced', lab.endpoint('a'))
+
+
+@case
+def a_promoted_database_does_not_start_without_the_wal_of_confirmed_commits(lab):
+    create(A, 1), set_up(lab), start(lab, 'c'), lab.add(A, 'c'), shows('c/x.db', 1)
+    lab.program(B, 'BEGIN; SELECT * FROM t'), (reader := lab.processes[-1])
+    insert(lab.waiting(A, 'durable:2'), 2), lab.kill('a'), force_promotion(lab), shows('c/x.db', 1, 2)
+    lab.kill('b'), reader.kill(), reader.wait(), os.remove(B + '-wal'), os.remove(B + '-shm')
+    assert 'lost commits' in lab.refusal('--db', B, '--listen', lab.endpoint('b'))
