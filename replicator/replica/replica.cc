@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/config/state/hold.h"
+#include "replicator/group/threads/background.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/event.h"
@@ -17,6 +18,7 @@
 #include "replicator/replica/replica_loop.h"
 #include "replicator/replica/unfinished_sync.h"
 #include "replicator/sync/install_plan.h"
+#include "replicator/sync/staging.h"
 
 namespace tanist {
 namespace {
@@ -33,6 +35,15 @@ Result<bool> intent_is_lost(const Layout& layout) {
     if (!was_written || read_install_plan(layout.base())) return false;
     const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     return !last;
+}
+
+// On a primary no sync continues. Pages that stay only take room. They may be gigabytes, so another
+// thread frees them.
+void drop_staged_pages(const ReplicaShared& shared) {
+    Result<File> pages = File::open(shared.layout.base() + "/pages", File::Mode::read);
+    if (!pages || has_install_plan(shared.layout.base())) return;
+    if (Staging(shared.layout.base(), shared.layout.db, shared.staged_form).remove())
+        destroy_in_background(std::move(*pages));
 }
 
 }  // namespace
@@ -83,6 +94,7 @@ Status Replica::State::open(bool replace, bool keeps_role) {
     shared.control->held.store(shared.held.load() ? 1 : 0);
     shared.control->apply_delay_ns.store(
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));
+    shared.control->sync_total_bytes.store(0);
     shared.control.reset_problems();
     shared.control.reset_notices(Topic::hook, keeps_role ? shared.control.notice(Topic::hook) : "");
     shared.control.set_archive(ArchiveKind::store, {});
@@ -246,7 +258,10 @@ Result<std::unique_ptr<Log>> Replica::finish() {
     }
     if (at == end && shared.fsync_failed.load())
         return refused(shared.layout.db + " cannot be synced to its disk; check that disk");
-    if (at == end) return std::move(shared.log);
+    if (at == end) {
+        drop_staged_pages(shared);
+        return std::move(shared.log);
+    }
     if (shared.lost_sync.load()) return refused("the replica must start again first; repeat this");
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
                                     " and its log at " + to_string(end.position) +

@@ -278,3 +278,15 @@ def a_promoted_database_does_not_start_without_the_wal_of_confirmed_commits(lab)
     insert(lab.waiting(A, 'durable:2'), 2), lab.kill('a'), force_promotion(lab), shows('c/x.db', 1, 2)
     lab.kill('b'), reader.kill(), reader.wait(), os.remove(B + '-wal'), os.remove(B + '-shm')
     assert 'lost commits' in lab.refusal('--db', B, '--listen', lab.endpoint('b'))
+
+
+@case
+def a_promotion_ends_an_interrupted_sync(lab):
+    create(A, 1, megabytes=2), set_up(lab), lab.stop('b'), lab.stop('a')
+    run(A, 'UPDATE ballast SET b = randomblob(1000000)'), os.symlink('pages', 'stop')
+    with lab.failing_disk(SYNCS_STOP='stop'):
+        start(lab, 'b')
+    start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen')), lab.kill('a', 'b'), os.remove('stop'), start(lab, 'b')
+    assert not lab.must('status', B).get('sync')
+    force_promotion(lab)
+    assert not os.path.exists(B + '-tanist/base/pages')
