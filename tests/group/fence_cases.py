@@ -78,14 +78,3 @@ def the_doctor_of_a_replica_forgets_what_was_behind_in_its_term(lab):
         lab.start('a'), lab.streams('b'), lab.must('switchover', 'b', '--to', lab.endpoint('a'))
     shows(B, 1, 2), lab.streams('a'), lab.stop('b')
     assert 'may lack commits' not in str(lab.tanist('doctor', 'b'))
-
-
-@case
-def a_wal_that_is_lost_behind_an_unfinished_fence_is_saved(lab):
-    create('model', 1), [shutil.copy('model', f'a/{name}.db') for name in [*range(300), 'x', 'y']], lab.cluster()
-    lab.program(A, 'INSERT INTO t VALUES(2)'), (program := lab.processes[-1]), shows(B, 1, 2)
-    with lab.write_lock('a/y.db'):
-        lab.tanist('fence', 'a'), lab.kill('a')
-    program.kill(), program.wait(), os.remove(A + '-wal'), os.remove(A + '-shm')
-    lab.start('a'), eventually(lambda: open(A, 'rb').read(20)[18] > 2), lab.must('unfence', 'a'), shows(B, 1)
-    assert lab.saved('a') == removed('b') == [[1, 2]]

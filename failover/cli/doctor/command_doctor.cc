@@ -32,7 +32,9 @@ void find_group_files(const Layout& layout, const std::string& only, Findings& f
             findings.warns("group", "the last daemon has reported: " + problem.sentence,
                            "remove that cause, unless you have; the next daemon looks again");
     }
-    const Result<NameSet> behind = is_served ? NameSet() : read_behind(layout);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    const bool is_replica = node && node->role == Role::replica;  // its list is of an earlier term
+    const Result<NameSet> behind = is_served || is_replica ? NameSet() : read_behind(layout);
     if (!behind) findings.fails("group", behind.error().message, "");
     if (behind && (only.empty() ? !behind->empty() : behind->contains(only))) {
         findings.fails(
