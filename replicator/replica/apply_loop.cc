@@ -158,9 +158,12 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     const DatabaseNote note{
         .inode = last.inode,
         .written_ns = same_boot ? written_ns : written_ns + kTimeIsDurableAfter.count(),
-        .is_in_range = [&](uint32_t page_bytes) {
-            return RecentPages::is_between(saved, *reader_, at, through, **database, page_bytes);
-        }};
+        .is_in_range =
+            [&](uint32_t page_bytes) {
+                return RecentPages::is_between(saved, *reader_, at, through, **database,
+                                               page_bytes);
+            },
+        .durable = at.position.lsn};
     std::string happened = TANIST_TRY(why_not_ours(**database, *recent, note));
     if (happened.empty() && was_written) happened = kNotOurs;
     return happened.empty() ? ok_status() : begin_anew(happened);
@@ -230,7 +233,8 @@ void ApplyLoop::maintain_database(bool idle) {
     if ((!untouched || compares_all_) && happened->empty()) {
         const auto extent = std::exchange(compares_all_, false) ? RecentPages::Extent::all
                                                                 : RecentPages::Extent::sample;
-        DatabaseNote note{database_.inode, intent_written_ns(), extent};
+        DatabaseNote note{
+            database_.inode, intent_written_ns(), extent, {}, applier_->applied().position.lsn};
         if (applier_->waits_for()) {
             note.is_in_range = [this](uint32_t page_bytes) {
                 return RecentPages::is_between(shared_.layout.recent_pages(), *reader_,

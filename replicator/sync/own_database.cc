@@ -1,5 +1,6 @@
 #include "replicator/sync/own_database.h"
 
+#include "replicator/apply/intent.h"
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/file.h"
 #include "replicator/sync/page_reader.h"
@@ -27,6 +28,8 @@ Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
         TANIST_TRY(recent.compare(database, reader->page_bytes(), note.compared));
     const bool touched = note.written_ns != 0 && file->changed_ns >= note.written_ns;
     bool may_differ = pages == unknown && !reader->has_wal() && touched;
+    if (may_differ && note.durable != Lsn(0))
+        may_differ = TANIST_TRY(read_durable_mark(database.path())) != note.durable;
     if (may_differ && note.is_in_range)
         may_differ = !TANIST_TRY(note.is_in_range(reader->page_bytes()));
     return std::string(pages == differs || may_differ ? kNotOurs : "");

@@ -4,7 +4,7 @@
 // When the last reader closes the database, SQLite writes the WAL back into the file. While there
 // is a WAL, the file's times therefore prove nothing. The inode does, and so does the content: the
 // file must have the pages that were written last. Right after a first sync there may be neither a
-// WAL nor such a page. The file must then be untouched.
+// WAL nor such a page. The file must then be untouched, or still have the time of its mark.
 #pragma once
 
 #include <functional>
@@ -23,6 +23,7 @@ struct DatabaseNote {
     RecentPages::Extent compared = RecentPages::Extent::all;
     // Called with the page size if no recent page is certain: see RecentPages::is_between().
     std::function<Result<bool>(uint32_t)> is_in_range = {};
+    Lsn durable{0};  // at rest, the database's mark has this LSN: see apply/intent.h. Zero: unknown
 };
 
 // Returns what happened to the database, such as "was removed". "" if it is the database of the

@@ -144,3 +144,12 @@ def a_delayed_replica_names_the_differing_file_that_it_cannot_copy(lab):
         reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), eventually(lambda: 'error' not in lab.tanist('resync', 'a', 'b'))
         eventually(lambda: 'lack the file x.db' in (lab.must('status', 'b')['notice'] or ''))
     assert [1] in removed('b')
+
+
+@for_group_and_single
+def a_chmod_keeps_the_lag_of_a_new_replica(lab, node):
+    delayed = lambda: lab.serve('c', '--db', node('c'), '--apply-delay', '1h')
+    os.mkdir('c', 0o700), delayed(), lab.add(node('a'), 'c'), shows('c/x.db', 1), insert(lab.waiting('a/x.db', 'durable:2'), 2)
+    lab.stop('c'), [os.chmod(path, 0o600) for path in glob.glob('c/x.db') + glob.glob('c/.group')], delayed()
+    insert(lab.waiting('a/x.db', 'durable:2'), 3)
+    assert values('c/x.db') == [1] and 'makes the replica anew' not in open('c.log').read()
