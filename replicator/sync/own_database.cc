@@ -35,4 +35,20 @@ Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
     return std::string(pages == differs || may_differ ? kNotOurs : "");
 }
 
+Result<bool> accept_moved_database(const Layout& layout) {
+    const std::optional<Intent> last = peek_intent(layout.intent());
+    const FileStat file = TANIST_TRY(stat_if_there(layout.db));
+    if (!last || last->syncing || last->inode == 0 || last->inode == file.inode) return true;
+    IntentFile intent = TANIST_TRY(IntentFile::open(layout.intent()));
+    // The new intent has the id of this boot, so a power cut must have left no doubt.
+    const bool is_at_rest = last->target == last->durable && !last->fsync_failed &&
+                            TANIST_TRY(stat_if_there(layout.db + "-wal")).bytes == 0;
+    const Lsn marked = file.inode == 0 ? Lsn(0) : TANIST_TRY(read_durable_mark(layout.db));
+    if (!is_at_rest || marked == Lsn(0) || marked != last->durable.position.lsn) return false;
+    intent.set_database(layout.db);
+    TANIST_TRY(sync_file_and_name(layout.db));
+    TANIST_TRY(intent.write_at_rest(*last, true));
+    return true;
+}
+
 }  // namespace tanist

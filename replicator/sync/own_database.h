@@ -11,6 +11,7 @@
 #include <string>
 
 #include "replicator/apply/recent_pages.h"
+#include "replicator/os/layout.h"
 #include "replicator/sqlite/sqlite_handle.h"
 
 namespace tanist {
@@ -30,5 +31,9 @@ struct DatabaseNote {
 // note, as far as `recent` can tell. Requires: nothing writes to the database.
 Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
                                  const DatabaseNote& note);
+
+// For a replica that an operator has moved to another disk: makes the intent name the new file, if
+// its mark shows that it is a true copy. False: only a sync can continue. Requires: no daemon runs.
+Result<bool> accept_moved_database(const Layout& layout);
 
 }  // namespace tanist

@@ -153,3 +153,20 @@ def a_chmod_keeps_the_lag_of_a_new_replica(lab, node):
     lab.stop('c'), [os.chmod(path, 0o600) for path in glob.glob('c/x.db') + glob.glob('c/.group')], delayed()
     insert(lab.waiting('a/x.db', 'durable:2'), 3)
     assert values('c/x.db') == [1] and 'makes the replica anew' not in open('c.log').read()
+
+
+def move_replica(lab, node, *words):
+    lab.stop('b'), subprocess.run(['cp', *words, 'b', 'new'], check=True), os.rename('b', 'old'), os.rename('new', 'b')
+    return lab.must('init', '--keep', node('b'))
+
+
+@for_group_and_single
+def a_held_replica_keeps_its_confirmed_commits_through_a_move(lab, node):
+    insert(lab.waiting('a/x.db', 'applied:1'), 2), lab.must('hold', node('b')), insert(lab.waiting('a/x.db'), 3), lab.kill('a')
+    assert 'warning' not in move_replica(lab, node, '-a')
+    lab.start('b'), lab.must('hold', '--release', node('b')), lab.fail_over('a', node('b')), shows('b/x.db', 1, 2, 3)
+
+
+@for_group_and_single
+def init_warns_that_a_replica_which_was_copied_without_its_times_needs_a_sync(lab, node):
+    assert 'need a sync' in move_replica(lab, node, '-r', '--preserve=mode')['warning']

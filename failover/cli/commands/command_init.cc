@@ -9,9 +9,11 @@
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/disk.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/foreign_writers.h"
 #include "replicator/sqlite/sqlite_handle.h"
+#include "replicator/sync/own_database.h"
 
 namespace tanist {
 namespace {
@@ -131,6 +133,22 @@ Status keep_patterns_of_copy(const Layout& copy) {
     return write_patterns_of_copy(patterns, copy.root());
 }
 
+Exit keep_role(const Options& options, const Layout& layout, Role role) {
+    Json json{{"database", layout.named()}, {"role", to_string(role)}, {"already", true}};
+    std::string sentence = layout.named() + " keeps its directory and its role, " +
+                           to_string(role) + "; start its tanistd";
+    if (role == Role::replica && !engine_lives(layout.ship_lock()) &&
+        !TANIST_TRY(accept_moved_database(layout))) {
+        const std::string warning =
+            "this replica will need a sync, which drops its unapplied commits; to keep those, "
+            "start "
+            "and stop it in its former place without readers, and copy it again with cp -a";
+        json["warning"] = warning;
+        sentence += "\n  warning    " + warning;
+    }
+    return print_done(json, sentence, options.json);
+}
+
 }  // namespace
 
 Exit run_init(const Options& options) {
@@ -142,13 +160,8 @@ Exit run_init(const Options& options) {
     if (options.keep && has_no_node && layout.is_group())  // --keep then founds a node
         TANIST_TRY(check_files_of_former_replica(linked_sqlite(), layout));
     if (options.keep) {
-        NodeFile kept = TANIST_TRY(keep_directory(layout));
-        if (const std::string role = to_string(kept.role); kept.role != Role::primary) {
-            return print_done({{"database", layout.named()}, {"role", role}, {"already", true}},
-                              layout.named() + " keeps its directory and its role, " + role +
-                                  "; start its tanistd",
-                              options.json);
-        }
+        const NodeFile kept = TANIST_TRY(keep_directory(layout));
+        if (kept.role != Role::primary) return keep_role(options, layout, kept.role);
     }
     Result<NodeFile> before = read_node_file(layout.node());
     std::string set_aside;
