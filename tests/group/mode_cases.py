@@ -151,7 +151,7 @@ def a_deletion_that_keeps_failing_leaves_one_copy_in_the_end(lab):
 
 
 @case
-def a_held_replica_whose_pack_is_in_doubt_says_where_its_diverged_commits_are(lab):
+def a_held_replica_whose_pack_is_in_doubt_saves_its_diverged_rows_and_says_so(lab):
     diverge_held_replica(lab), os.utime('c/.group'), lab.start('c'), lab.start('b')
     eventually(lambda: 'diverged commits were saved' in open('c.log').read())
-    eventually(lambda: lab.saved('c') == [[1, 2]] or 'only in the log' in str(lab.must('status', 'c')))
+    eventually(lambda: lab.saved('c') == [[1, 2]] and 'only in the log' in str(lab.must('status', 'c')))

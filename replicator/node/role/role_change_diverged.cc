@@ -14,7 +14,8 @@
 namespace tanist {
 namespace {
 
-// No record is applied to a file in doubt. So the saved databases lack the rest of the log.
+// Such a file may only be touched. If it is another one, its copy with the rest of the log is
+// wrong.
 bool is_doubted_before_end(const Layout& layout, const Log& log) {
     const Result<std::optional<Intent>> last = read_intent(layout.intent());
     return !last ||
@@ -88,9 +89,12 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
     const auto copy_complete = [&](const std::string& path) {
         return copy_at_log_end(site_.api, site_.layout, *log, path);
     };
+    const bool is_doubted = has_files && is_doubted_before_end(site_.layout, *log);
     const auto save_files = [&](uint64_t transactions) {
-        return save_changed_files(site_.api, site_.layout,
-                                  {transactions, copy_complete, cuts, found.primary_epoch});
+        const Status done = save_changed_files(
+            site_.api, site_.layout, {transactions, copy_complete, cuts, found.primary_epoch});
+        const bool is_unfit = is_doubted && !done && is_damage(done.error());
+        return is_unfit ? doubt_files(site_.layout) : done;
     };
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
     if (has_files && !cuts) TANIST_TRY(save_files(INT64_MAX));
@@ -104,8 +108,7 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
           {"common", to_string(found.common.position)}});
     TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved.name,
                                     std::to_string(saved.commits) + " commits saved"}));
-    if (site_.layout.is_group() && saved.commits > 0 &&
-        (!has_files || is_doubted_before_end(site_.layout, *log))) {
+    if (site_.layout.is_group() && saved.commits > 0 && (!has_files || is_doubted)) {
         raise_alarm(site_.layout, "tanistd",
                     "the pack was lost or in doubt, so some diverged commits may be only in the "
                     "log in diverged/" +

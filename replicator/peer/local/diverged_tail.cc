@@ -272,7 +272,7 @@ Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& lo
                              const std::string& path) {
     const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     const Lsn end = log.end().position.lsn;
-    if (!last || last->syncing || last->done.position.lsn >= end ||
+    if (!last || last->is_installing() || last->done.position.lsn >= end ||
         last->done.position.lsn < log.base().position.lsn)
         return false;
     auto handle = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
@@ -291,6 +291,7 @@ Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& lo
         const RecordHeader record = TANIST_TRY(reader->header_of(lsn));
         if (record.kind == RecordKind::gap) break;
         if (!TANIST_TRY(reader->takes_effect(record))) continue;
+        if (record.page_bytes != page_bytes) return corrupt(layout.db + " does not fit its log");
         const std::vector<Pgno> list = TANIST_TRY(reader->page_list(record));
         for (uint32_t i = 0; i < list.size(); ++i) {
             TANIST_TRY(reader->read_image(record, i, images));

@@ -54,7 +54,8 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
                                         const Settings& settings, Log& log,
                                         const Divergence& found);
 // If the database lacks commits of `log`, writes a copy with all of them to `path`, and returns
-// true. The copy is not synced. Requires: as save_diverged_tail().
+// true. If the database is in doubt, that copy may be damaged. It is not synced. Requires: as
+// save_diverged_tail().
 Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& log,
                              const std::string& path);
 // Closes `log`, and makes it end at `common`. If the database is before `common`, the log keeps the
