@@ -51,14 +51,17 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
     json["already"] = already;
     json["applied"] = at->value;
     std::string warning;
+    const auto warn = [&](const std::string& sentence) {
+        warning += (warning.empty() || sentence.empty() ? "" : "; also, ") + sentence;
+    };
+    warn(site.control.notice(Topic::lag));  // the hold may come too late
     if (const auto last = peek_intent(site.layout.intent()); last && last->is_open())
-        warning = "the next start completes a commit that has failed; copy your data first";
+        warn("the next start completes a commit that has failed; copy your data first");
     if (site.layout.is_group() && site.control->group.pending.load() != 0) {
-        if (!warning.empty()) warning += "; also, ";
-        warning +=
+        warn(
             "some databases lack commits that the pack has, and still get those; see: tanist "
             "status " +
-            site.layout.argument();
+            site.layout.argument());
     }
     if (held && !warning.empty()) json["warning"] = warning;
     return json;

@@ -498,7 +498,9 @@ void Node::wait_finished(int wake_fd) {
 
 // The deletion of a large file takes long, and no commit waits for this thread.
 void Node::delete_old_copies(Nanos keep) {
-    const Status deleted = removed_copies_.delete_older_than(keep);
+    // The cause of a hold may be the mistake that these copies have survived.
+    const bool is_held = role() == Role::replica && control_->held.load() != 0;
+    const Status deleted = removed_copies_.delete_older_than(is_held ? Nanos::max() : keep);
     const std::string sentence =
         deleted ? "" : deleted.error().message + "; delete that expired copy yourself";
     if (!deleted && sentence != control_.notice(Topic::deletion))

@@ -303,6 +303,10 @@ void ApplyLoop::save_former_state() {
              {{"reason", later.error().message}});
     } else if (!later->empty()) {
         note(NoteLevel::warning, "the delayed commits are kept in a second copy", {{"as", *later}});
+        shared_.control.set_notice(
+            Topic::lag,
+            kLagHasEnded + ("; two earlier states are kept for a while in " +
+                            shared_.layout.removed() + "; the newer one has the delayed commits"));
     }
 }
 

@@ -4,7 +4,7 @@ import shutil
 from groups import *
 from outdated_cases import slow_sync
 from schema_cases import for_group_and_single
-from sync_cases import A, B, create_with_backup, set_up
+from sync_cases import A, B, create_with_backup, set_up, start
 
 
 def add_replica(lab, node):
@@ -170,3 +170,15 @@ def a_held_replica_keeps_its_confirmed_commits_through_a_move(lab, node):
 @for_group_and_single
 def init_warns_that_a_replica_which_was_copied_without_its_times_needs_a_sync(lab, node):
     assert 'need a sync' in move_replica(lab, node, '-r', '--preserve=mode')['warning']
+
+
+@case
+def a_hold_that_comes_after_a_sync_says_so_and_keeps_the_copies(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), start(lab, 'b', '--apply-delay', '1h')
+    insert(db := lab.waiting(A), 2), db.close(), lab.stop('a')
+    [os.remove(path) for path in [A, *glob.glob(A + '-[ws]*')]], create(A), start(lab, 'a'), shows(B)
+    assert 'the newer one has the delayed commits' in lab.must('hold', B)['warning']
+    (ancient := pathlib.Path(f'{B}-tanist/removed/{1:019}-z.db')).touch(), lab.stop('b'), start(lab, 'b', '--apply-delay', '1s')
+    time.sleep(2)  # the first look comes after 0.5 s, and leaves no trace
+    assert ancient.exists()
+    lab.must('hold', '--release', B), eventually(lambda: not ancient.exists())
