@@ -57,7 +57,9 @@ Status record_wal_begun(const Layout& layout, const WalBegun& begun) {
 
 Result<std::optional<WalBegun>> read_wal_begun(const Layout& layout) {
     const Bytes bytes = TANIST_TRY(read_if_there(layout.waited(), kBytesMax));
-    return decode_wal_begun(bytes);
+    // The control block has only zeros until a WAL begins. A missing WAL would fit those.
+    const std::optional<WalBegun> begun = decode_wal_begun(bytes);
+    return begun == WalBegun{} ? std::nullopt : begun;
 }
 
 }  // namespace tanist

@@ -290,3 +290,15 @@ def a_promotion_ends_an_interrupted_sync(lab):
     assert not lab.must('status', B).get('sync')
     force_promotion(lab)
     assert not os.path.exists(B + '-tanist/base/pages')
+
+
+@case
+def a_promoted_database_does_not_start_without_its_wal_after_a_power_cut(lab):
+    lab.own_machine('b'), os.chmod('b', 0o700), create(A, 1), set_up(lab), start(lab, 'c'), lab.add(A, 'c'), shows('c/x.db', 1)
+    lab.program(B, 'BEGIN; SELECT * FROM t'), insert(lab.waiting(A, 'durable:2'), 2), lab.kill('a'), force_promotion(lab)
+    shows('c/x.db', 1, 2), eventually(lambda: len({lab.must('status', one)['position'] for one in (B, 'c/x.db')}) == 1)
+    subprocess.run(['sync', '-f', 'b'], check=True), lab.cut_power('b')
+    os.remove(B + '-wal'), os.remove(B + '-shm')
+    with contextlib.suppress(AssertionError):
+        start(lab, 'b')
+    assert 'confirmed' in open('b.log').read() and values('c/x.db') == [1, 2]
