@@ -74,6 +74,11 @@ Result<std::optional<Slot>> newest_slot(const File& file, int first, int count) 
     return newest;
 }
 
+std::string durable_mark(const LogPoint& durable, const FileStat& file) {
+    return std::to_string(durable.position.lsn.value) + " " + std::to_string(file.modified_ns) +
+           " " + to_string(durable.chain);
+}
+
 }  // namespace
 
 Result<IntentFile> IntentFile::open(const std::string& path) {
@@ -135,12 +140,16 @@ Result<Lsn> read_durable_mark(const std::string& db_path) {
     return Lsn(mark && modified_ns == TANIST_TRY(stat_if_there(db_path)).modified_ns ? lsn : 0);
 }
 
+Result<bool> has_durable_mark(const std::string& db_path, const LogPoint& durable) {
+    const FileStat file = TANIST_TRY(stat_if_there(db_path));
+    if (file.inode == 0) return false;
+    return TANIST_TRY(read_attribute(db_path, kDurableAttribute)) == durable_mark(durable, file);
+}
+
 Status IntentFile::write_at_rest(const Intent& intent, bool durable) {
     // The mark changes the inode's time, so it comes first.
     if (const Result<FileStat> file = stat_path(db_path_)) {
-        set_attribute(db_path_, kDurableAttribute,
-                      std::to_string(intent.durable.position.lsn.value) + " " +
-                          std::to_string(file->modified_ns));
+        set_attribute(db_path_, kDurableAttribute, durable_mark(intent.durable, *file));
     }
     const Result<FileStat> written = stat_path(db_path_);
     // The wait is bounded, because the clock may have been set back. The next start then syncs.

@@ -93,6 +93,8 @@ class IntentFile {
 
 // The LSN of the database's mark. Zero: it has none, or the file was written since.
 Result<Lsn> read_durable_mark(const std::string& db_path);
+// True only if the mark names this point of this history, and the file was not written since.
+Result<bool> has_durable_mark(const std::string& db_path, const LogPoint& durable);
 // IntentFile::open() and read().
 Result<std::optional<Intent>> read_intent(const std::string& path);
 // Creates and syncs nothing, so a power cut may take this intent back. Nothing: also after an

@@ -163,7 +163,7 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
                 return RecentPages::is_between(saved, *reader_, at, through, **database,
                                                page_bytes);
             },
-        .durable = at.position.lsn};
+        .durable = at};
     std::string happened = TANIST_TRY(why_not_ours(**database, *recent, note));
     if (happened.empty() && was_written) happened = kNotOurs;
     return happened.empty() ? ok_status() : begin_anew(happened);
@@ -233,8 +233,7 @@ void ApplyLoop::maintain_database(bool idle) {
     if ((!untouched || compares_all_) && happened->empty()) {
         const auto extent = std::exchange(compares_all_, false) ? RecentPages::Extent::all
                                                                 : RecentPages::Extent::sample;
-        DatabaseNote note{
-            database_.inode, intent_written_ns(), extent, {}, applier_->applied().position.lsn};
+        DatabaseNote note{database_.inode, intent_written_ns(), extent, {}, applier_->applied()};
         if (applier_->waits_for()) {
             note.is_in_range = [this](uint32_t page_bytes) {
                 return RecentPages::is_between(shared_.layout.recent_pages(), *reader_,

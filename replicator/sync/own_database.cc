@@ -28,8 +28,7 @@ Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
         TANIST_TRY(recent.compare(database, reader->page_bytes(), note.compared));
     const bool touched = note.written_ns != 0 && file->changed_ns >= note.written_ns;
     bool may_differ = pages == unknown && !reader->has_wal() && touched;
-    if (may_differ && note.durable != Lsn(0))
-        may_differ = TANIST_TRY(read_durable_mark(database.path())) != note.durable;
+    if (may_differ) may_differ = !TANIST_TRY(has_durable_mark(database.path(), note.durable));
     if (may_differ && note.is_in_range)
         may_differ = !TANIST_TRY(note.is_in_range(reader->page_bytes()));
     return std::string(pages == differs || may_differ ? kNotOurs : "");
@@ -43,8 +42,7 @@ Result<bool> accept_moved_database(const Layout& layout) {
     // The new intent has the id of this boot, so a power cut must have left no doubt.
     const bool is_at_rest = last->target == last->durable && !last->fsync_failed &&
                             TANIST_TRY(stat_if_there(layout.db + "-wal")).bytes == 0;
-    const Lsn marked = file.inode == 0 ? Lsn(0) : TANIST_TRY(read_durable_mark(layout.db));
-    if (!is_at_rest || marked == Lsn(0) || marked != last->durable.position.lsn) return false;
+    if (!is_at_rest || !TANIST_TRY(has_durable_mark(layout.db, last->durable))) return false;
     intent.set_database(layout.db);
     TANIST_TRY(sync_file_and_name(layout.db));
     TANIST_TRY(intent.write_at_rest(*last, true));

@@ -24,7 +24,7 @@ struct DatabaseNote {
     RecentPages::Extent compared = RecentPages::Extent::all;
     // Called with the page size if no recent page is certain: see RecentPages::is_between().
     std::function<Result<bool>(uint32_t)> is_in_range = {};
-    Lsn durable{0};  // at rest, the database's mark has this LSN: see apply/intent.h. Zero: unknown
+    LogPoint durable = {};  // at rest, the mark of the database names it: see apply/intent.h
 };
 
 // Returns what happened to the database, such as "was removed". "" if it is the database of the

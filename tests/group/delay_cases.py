@@ -182,3 +182,11 @@ def a_hold_that_comes_after_a_sync_says_so_and_keeps_the_copies(lab):
     time.sleep(2)  # the first look comes after 0.5 s, and leaves no trace
     assert ancient.exists()
     lab.must('hold', '--release', B), eventually(lambda: not ancient.exists())
+
+
+@case
+def init_takes_no_replica_of_another_cluster_for_a_moved_one(lab):
+    create(A, 1), set_up(lab), os.mkdir('p'), create('p/x.db', 77), lab.must('init', 'p/x.db'), start(lab, 'q')
+    lab.add('p/x.db', 'q'), start(lab, 'p'), shows('q/x.db', 77), lab.stop('q'), lab.stop('b'), os.rename('q/x.db', B)
+    assert 'need a sync' in lab.must('init', '--keep', B)['warning']
+    start(lab, 'b'), shows(B, 1)
