@@ -298,6 +298,7 @@ void ApplyLoop::save_former_state() {
     if (!is_delayed) return;
     shared_.control.set_notice(Topic::lag, kLagHasEnded + ("; " + sentence));
     if (is_group) return;
+    const bool is_doubted = peek_intent(shared_.layout.intent()).value_or(Intent{}).syncing;
     if (const Result<std::string> later = copy ? save_at_log_end(shared_) : copy; !later) {
         note(NoteLevel::warning, "the delayed commits are not kept",
              {{"reason", later.error().message}});
@@ -306,7 +307,8 @@ void ApplyLoop::save_former_state() {
         shared_.control.set_notice(
             Topic::lag,
             kLagHasEnded + ("; two earlier states are kept for a while in " +
-                            shared_.layout.removed() + "; the newer one has the delayed commits"));
+                            shared_.layout.removed() + "; the newer one has the delayed commits" +
+                            (is_doubted ? ", and may be damaged" : "")));
     }
 }
 

@@ -1,4 +1,6 @@
 """The daemons and tools are not root, and the files have modes of their owner's choice."""
+import shutil
+
 from groups import *
 from sync_cases import A, B, set_up, start
 
@@ -155,3 +157,14 @@ def a_held_replica_whose_pack_is_in_doubt_saves_its_diverged_rows_and_says_so(la
     diverge_held_replica(lab), os.utime('c/.group'), lab.start('c'), lab.start('b')
     eventually(lambda: 'diverged commits were saved' in open('c.log').read())
     eventually(lambda: lab.saved('c') == [[1, 2]] and 'only in the log' in str(lab.must('status', 'c')))
+
+
+@case
+def a_copy_from_a_pack_in_doubt_does_not_stand_for_the_real_file(lab):
+    create(A, 1, megabytes=1), create('a/y.db', 1, megabytes=1), lab.cluster('abc'), (update := 'UPDATE ballast SET b = randomblob(1000000)')
+    (db := lab.waiting(A, 'applied:2')).executescript(f'{update}; {update}; {update}'), db.close()
+    lab.stop('c'), shutil.copy('c/.group', 'old'), lab.start('c'), lab.streams('a', 2), lab.kill('b')
+    lab.waiting(A, 'applied:1').executescript(f'BEGIN; INSERT INTO t VALUES(2); {update}; COMMIT')
+    lab.must('hold', 'c'), insert(lab.waiting('a/y.db'), 3), lab.kill('a'), lab.stop('c'), (real := digest('c/x.db'))
+    shutil.copy('old', 'c/.group'), lab.start('b'), lab.fail_over(), lab.start('c'), lab.must('hold', '--release', 'c'), shows('c/x.db', 1)
+    assert real in map(digest, glob.glob('c/.group-tanist/**/*x.db', recursive=True))

@@ -93,8 +93,12 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
     const auto save_files = [&](uint64_t transactions) {
         const Status done = save_changed_files(
             site_.api, site_.layout, {transactions, copy_complete, cuts, found.primary_epoch});
-        const bool is_unfit = is_doubted && !done && is_damage(done.error());
-        return is_unfit ? doubt_files(site_.layout) : done;
+        if (!is_doubted) return done;
+        // The copies may be wrong, so they stand for no file. A wrong pack stays unreadable.
+        const bool may_pass =
+            !done && !is_damage(done.error()) &&
+            (done.error().code == Errc::io || done.error().code == Errc::no_space);
+        return may_pass ? done : doubt_files(site_.layout);
     };
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
     if (has_files && !cuts) TANIST_TRY(save_files(INT64_MAX));
@@ -110,8 +114,8 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
                                     std::to_string(saved.commits) + " commits saved"}));
     if (site_.layout.is_group() && saved.commits > 0 && (!has_files || is_doubted)) {
         raise_alarm(site_.layout, "tanistd",
-                    "the pack was lost or in doubt, so some diverged commits may be only in the "
-                    "log in diverged/" +
+                    "the pack was lost or in doubt, so saved databases may be wrong, and some "
+                    "diverged commits may be only in the log in diverged/" +
                         saved.name + "; move that away before `tanist diverged drop`");
     }
     const auto own = failover::parts_of(log->end().position.epoch);
