@@ -359,7 +359,7 @@ def open_many(lab, count, limit):
 
 @case
 def a_switchover_leaves_descriptors_for_the_log(lab):
-    dbs = open_many(lab, 200, limit=400)
+    dbs = open_many(lab, 280, limit=1024)
     for words in ['--dry-run'], []:
         assert 'LimitNOFILE' in str(lab.tanist('switchover', 'a', '--to', 'b', *words))
     assert 'Too many open files' not in open('a.log').read()
@@ -368,7 +368,7 @@ def a_switchover_leaves_descriptors_for_the_log(lab):
 
 @case
 def a_switchover_within_its_descriptors_loses_no_commit(lab):
-    dbs = open_many(lab, 280, limit=1024)
+    dbs = open_many(lab, 150, limit=1024)
     writer = concurrent.futures.ThreadPoolExecutor().submit(write_until_refused, lambda: stock('a/99.db'))
     eventually(lambda: len(values('a/99.db')) > 9), lab.must('switchover', 'a', '--to', 'b')
     shows('b/99.db', 1, 2, *writer.result()[0])

@@ -61,7 +61,8 @@ Status Packer::flush(Nanos patience) {
 
 // A drain holds all these files at once. refused: the log and the sockets would get no descriptors.
 Result<std::vector<std::string>> Packer::list_open_files() {
-    constexpr size_t kForEachOpenFile = 3, kForOthers = 100;
+    constexpr size_t kForEachOpenFile = 6;  // the view, and the connection of a mark or a recovery
+    constexpr size_t kForOthers = 100;
     std::vector<std::string> open;
     for (const std::string& directory : watch_.patterns().directories()) {
         if (!watch_.list(directory, "-shm", open)) scan_due_ = {};
@@ -156,12 +157,10 @@ void Packer::resume() {
     wake_.signal();
 }
 
-// The files that a drain holds get their marks before their writers go on. A mark needs a
-// connection, and the descriptors may not suffice for all at once. A later step repeats a failure.
+// The files that a drain holds get their marks before their writers go on. A later step repeats a
+// failure.
 void Packer::mark_held_files() {
-    for (auto& [name, work] : work_) {
-        if (set_mark(name, work.view, true)) work.view.close();
-    }
+    for (auto& [name, work] : work_) static_cast<void>(set_mark(name, work.view, true));
 }
 
 Status Packer::set_writable(bool writable) {
