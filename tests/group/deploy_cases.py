@@ -72,3 +72,13 @@ def a_database_moves_on_to_another_release_with_its_directory(lab):
 def doctor_proposes_a_directory_as_the_replica_of_a_group(lab):
     create(A, 1), lab.must('init', 'a')
     assert '--db replica/ ' in str(lab.tanist('doctor', 'a'))
+
+
+@case
+def a_stop_keeps_the_role_if_the_link_leads_to_another_release(lab):
+    create(A, 1), os.symlink('a', 'current'), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
+    pathlib.Path(A + '-tanist/tanist.toml').write_text('hand_over_on_stop = true\n')
+    lab.serve('a', '--db', 'current/x.db'), shows(B, 1), os.mkdir('next', 0o700), create('next/x.db', 1, 2)
+    os.remove('current'), os.symlink('next', 'current'), eventually(lambda: 'replicates only' in lab.problems(A))
+    lab.stop('a'), os.rename(A + '-tanist', 'next/x.db-tanist'), lab.must('init', '--keep', 'next/x.db')
+    lab.serve('a', '--db', 'current/x.db'), shows(B, 1, 2)
