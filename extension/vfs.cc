@@ -464,8 +464,8 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
             log_with_code(SQLITE_WARNING,
                           db->layout.directory +
                               " was copied here, so nothing in it is obeyed and the database is "
-                              "read-only; to replicate it from here run `tanist init " +
-                              db->layout.db + "`, else remove it");
+                              "read-only; if it was moved here, run `tanist init --keep " +
+                              db->layout.db + "`; for a new cluster, leave --keep out");
             return SQLITE_OK;
         });
         flags = read_only(flags);

@@ -120,7 +120,7 @@ def the_log_of_sqlite_keeps_a_remedy_behind_a_long_path(lab):
     create(A), lab.must('init', A), shutil.copytree('a', deep := 'v' * 200 + '/a')
     said = subprocess.run(['sqlite3', ':memory:', '.log stdout', f'.load {lab.build}/tanist', f'.open file:{deep}/x.db?vfs=tanist'],
                           capture_output=True, text=True).stdout
-    assert '/a/x.db`, else remove it' in said, said
+    assert '/a/x.db`; for a new cluster, leave --keep out' in said, said
 
 
 @case

@@ -74,3 +74,10 @@ def init_advises_to_delete_no_key_of_a_restored_node(lab):
     create('a/x.db', 7), lab.must('init', 'a/'), lab.start('a', *(words := ('--archive', lab.folder + '/archive')))
     lab.wait_archived('a/'), lab.stop('a'), os.mkdir('b'), lab.start('b', *words, '--restore-if-missing', 'true')
     assert 'and move' in str(lab.tanist('init', 'b/'))
+
+
+@case
+def init_of_a_moved_primary_says_what_each_choice_ends(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('a'), [subprocess.run(['cp', '-a', 'a', to], check=True) for to in 'cd']
+    assert 'init --keep' in str(lab.must('init', 'c')['warnings'])
+    assert 'ends a delay' in str(lab.must('init', '--keep', 'd')['warnings'])

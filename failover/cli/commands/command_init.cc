@@ -19,6 +19,12 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kUnmarkPatience = std::chrono::seconds(5);
+constexpr const char* kMoveCostsSync =
+    "each replica will need a sync; that ends a delay, and a held replica confirms nothing until "
+    "its release";
+constexpr const char* kCopyIsNewCluster =
+    "this is a new cluster without the replicas, the settings and the archive of that directory; "
+    "if it was moved here, put it back and run: tanist init --keep";
 
 // Call after the set-up: one such file must not keep the others from being replicated.
 Status refuse_foreign_writers_in(const Layout& group) {
@@ -133,6 +139,16 @@ Status keep_patterns_of_copy(const Layout& copy) {
     return write_patterns_of_copy(patterns, copy.root());
 }
 
+std::vector<std::string> find_warnings(const Layout& layout) {
+    Findings findings;
+    find_files(layout, "", findings);
+    if (has_voters(layout)) find_mark(layout, findings);
+    std::vector<std::string> warnings;
+    for (const Finding& finding : findings)
+        warnings.push_back(finding.sentence + "; " + finding.remedy);
+    return warnings;
+}
+
 Exit keep_role(const Options& options, const Layout& layout, Role role) {
     Json json{{"database", layout.named()}, {"role", to_string(role)}, {"already", true}};
     std::string sentence = layout.named() + " keeps its directory and its role, " +
@@ -140,7 +156,8 @@ Exit keep_role(const Options& options, const Layout& layout, Role role) {
     if (role == Role::replica && !engine_lives(layout.ship_lock()) &&
         !TANIST_TRY(accept_moved_database(layout))) {
         const std::string warning =
-            "this replica will need a sync, which drops its unapplied commits; to keep those, "
+            "this replica will need a sync, which overwrites its file and drops unapplied commits; "
+            "to keep those, "
             "start "
             "and stop it in its former place without readers, and copy it again with cp -a";
         json["warning"] = warning;
@@ -181,12 +198,10 @@ Exit run_init(const Options& options) {
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
     if (layout.is_group() && (was_replica || is_new) && !mended) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
-    Findings findings;
-    find_files(layout, "", findings);
-    if (has_voters(layout)) find_mark(layout, findings);
-    std::vector<std::string> warnings;
-    for (const Finding& finding : findings)
-        warnings.push_back(finding.sentence + "; " + finding.remedy);
+    std::vector<std::string> warnings = find_warnings(layout);
+    if (is_kept && !TANIST_TRY(read_other_members(layout)).empty())
+        warnings.push_back(kMoveCostsSync);
+    if (!set_aside.empty() && !was_replica) warnings.push_back(kCopyIsNewCluster);
     if (options.json) {
         print_json({{"database", layout.named()},
                     {"role", "primary"},
