@@ -190,3 +190,10 @@ def init_takes_no_replica_of_another_cluster_for_a_moved_one(lab):
     lab.add('p/x.db', 'q'), start(lab, 'p'), shows('q/x.db', 77), lab.stop('q'), lab.stop('b'), os.rename('q/x.db', B)
     assert 'need a sync' in lab.must('init', '--keep', B)['warning']
     start(lab, 'b'), shows(B, 1)
+
+
+@for_group_and_single
+def a_backup_of_a_delayed_replica_warns_of_the_commits_that_wait(lab, node):
+    lab.stop('b'), lab.serve('b', '--db', node('b'), '--apply-delay', '1h'), insert(lab.waiting('a/x.db'), 2)
+    eventually(lambda: lab.must('status', node('b'))['late']['waiting'])
+    assert 'delays commits' in lab.must('backup', node('b'), 'copy')['warning']

@@ -35,6 +35,7 @@ std::string why_behind(const Layout& node, const Json& status) {
     if (role != "replica")
         return has_voters(node) && real(status, "lease").value_or(0) <= 0 ? "has no lease" : "";
     if (flag(at(status, "late"), "held")) return "is held";
+    if (number(at(status, "late"), "waiting") != 0) return "delays commits that it has confirmed";
     const bool follows = answers && at(status, "lag").is_object() &&
                          text(status, "data") == "whole" &&
                          !at(status, "problems").contains("stalled");
