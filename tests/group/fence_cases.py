@@ -78,3 +78,32 @@ def the_doctor_of_a_replica_forgets_what_was_behind_in_its_term(lab):
         lab.start('a'), lab.streams('b'), lab.must('switchover', 'b', '--to', lab.endpoint('a'))
     shows(B, 1, 2), lab.streams('a'), lab.stop('b')
     assert 'may lack commits' not in str(lab.tanist('doctor', 'b'))
+
+
+@case
+def a_wal_that_is_lost_behind_an_unfinished_fence_is_saved(lab):
+    create('model', 1), [shutil.copy('model', f'a/{name}.db') for name in [*range(300), 'x', 'y']], lab.cluster()
+    lab.program(A, 'INSERT INTO t VALUES(2)'), (program := lab.processes[-1]), shows(B, 1, 2)
+    with lab.write_lock('a/y.db'):
+        lab.tanist('fence', 'a'), lab.kill('a')
+    program.kill(), program.wait(), os.remove(A + '-wal'), os.remove(A + '-shm')
+    lab.start('a'), eventually(lambda: open(A, 'rb').read(20)[18] > 2), lab.must('unfence', 'a'), shows(B, 1)
+    assert lab.saved('a') == removed('b') == [[1, 2]]
+
+
+@case
+def a_restored_primary_is_not_told_that_its_files_changed_behind_a_fence(lab):
+    create(A, 1), create('a/y.db', 1), lab.cluster(), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'snapshot']), lab.start('a')
+    run(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2), lab.stop('a'), shutil.rmtree('a'), os.rename('snapshot', 'a'), lab.start('a')
+    eventually(lambda: 'as after a restore' in lab.problems('a') and is_read_only(A))
+    create('a/new.db'), eventually(lambda: is_read_only('a/new.db')), lab.stop('a')  # a later round has passed
+    assert 'behind the fence' not in open('a.log').read()
+
+
+@case
+def a_repeated_fence_hides_no_lost_wal(lab):
+    create(A, 1), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(2)'), (program := lab.processes[-1]), shows(B, 1, 2)
+    lab.must('fence', 'a'), create('a/y.db'), eventually(lambda: is_read_only('a/y.db'))  # the next round is 0.2 s away
+    program.kill(), program.wait(), os.remove(A + '-wal'), os.remove(A + '-shm'), lab.must('fence', 'a')
+    eventually(lambda: open(A, 'rb').read(20)[18] > 2), lab.must('unfence', 'a'), shows(B, 1)
+    assert lab.saved('a') == removed('b') == [[1, 2]]

@@ -70,7 +70,7 @@ Packer::~Packer() {
     wake_.signal();
     if (thread_.joinable()) thread_.join();
     if (draining_ && static_cast<Role>(control_->role.load()) == Role::fenced) {
-        mark_held_files();  // the unpacker marks the rest
+        mark_held_files();
     } else if (!draining_ && leads_.load()) {
         listen();
         long_steps_.hurry(boot_now());

@@ -157,10 +157,12 @@ void Packer::resume() {
     wake_.signal();
 }
 
-// The files that a drain holds get their marks before their writers go on. A later step repeats a
-// failure.
+// The files that a drain holds get their marks before their writers go on. mark_all() or the
+// unpacker marks the others, and repeats a failure.
 void Packer::mark_held_files() {
-    for (auto& [name, work] : work_) static_cast<void>(set_mark(name, work.view, true));
+    for (auto& [name, work] : work_) {
+        if (work.view.is_held()) static_cast<void>(set_mark(name, work.view, true));
+    }
 }
 
 Status Packer::set_writable(bool writable) {
