@@ -157,11 +157,17 @@ void Node::check_given_path() {
     const std::string sentence =
         leads_elsewhere
             ? given + " leads to " + now + " now, and this daemon replicates only " +
-                  layout_.named() + "; turn the link back, or see \"releases\" in docs/files.md"
+                  layout_.named() +
+                  "; turn the link back, or run tanist pause and see \"releases\" in docs/files.md"
             : "";
     if (!sentence.empty() && control_.problem(Topic::path).empty())
         note(NoteLevel::error, "the path leads elsewhere", {{"reason", sentence}});
     control_.set_problem(Topic::path, sentence);
+}
+
+std::string Node::why_unfit_to_lead() const {
+    const std::string path = control_.problem(Topic::path);
+    return path.empty() ? why_next_open_fails(layout_) : path;
 }
 
 // If all nodes share one configuration, an application may be started beside the witness, too.
@@ -362,7 +368,7 @@ void Node::answer_status_asks() {
         status["unready"] = room ? why_unready_to_lead(layout_, control_) : room.error().message;
         if (const std::string why = control_.problem(Topic::vote); !why.empty())
             status["unready"] = why;
-        status["unfit"] = why_next_open_fails(layout_);
+        status["unfit"] = why_unfit_to_lead();
     }
     if (role() == Role::replica || role() == Role::witness) status["reaches"] = probes_.results();
     if (const Status files = check_voter_files(layout_); !files)
@@ -490,10 +496,11 @@ void Node::wait_finished(int wake_fd) {
         const bool probes = role() == Role::replica || role() == Role::witness;
         probes ? probes_.maintain(layout_, endpoints_) : probes_.forget();
         if (epoch_guard_.votes() && role() == Role::replica && fitness_checks.allows(boot_now()))
-            role_.campaign_last(!why_next_open_fails(layout_).empty());
+            role_.campaign_last(!why_unfit_to_lead().empty());
         // An engine that stands in may lack the service's settings.
         if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);
     }
+    check_given_path();  // a deploy turns its link just before the stop
 }
 
 // The deletion of a large file takes long, and no commit waits for this thread.

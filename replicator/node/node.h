@@ -57,6 +57,7 @@ class Node final : RoleHost {
     Status open_log_key();
     void check_log_key();
     void check_given_path();
+    std::string why_unfit_to_lead() const;
     void check_witness_is_empty();
     void delete_old_copies(Nanos keep);
     Status bind();

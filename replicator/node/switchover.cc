@@ -164,9 +164,9 @@ Status Handover::check_own_role() const {
     const std::string name = site_.layout.named();
     if (!role_.engine()) return refused(name + " is not the primary; run this on its machine");
     // The application writes that other file. If this node became a replica, the advised move of
-    // its directory would overwrite the file.
-    if (const std::string why = site_.control.problem(Topic::path); !why.empty())
-        return refused(why);
+    // its directory would overwrite the file. After the stop of a voter, the others elect anyway.
+    const std::string other_file = site_.control.problem(Topic::path);
+    if (!other_file.empty() && (elections_.manual() || !is_leaving())) return refused(other_file);
     if (elections_.host()->view().leader == failover::LeaderPhase::open && !change_.is_opening())
         return ok_status();
     // Such a primary votes like a replica, so it has no epoch to release.

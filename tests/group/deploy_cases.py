@@ -79,6 +79,14 @@ def a_stop_keeps_the_role_if_the_link_leads_to_another_release(lab):
     create(A, 1), os.symlink('a', 'current'), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
     pathlib.Path(A + '-tanist/tanist.toml').write_text('hand_over_on_stop = true\n')
     lab.serve('a', '--db', 'current/x.db'), shows(B, 1), os.mkdir('next', 0o700), create('next/x.db', 1, 2)
-    os.remove('current'), os.symlink('next', 'current'), eventually(lambda: 'replicates only' in lab.problems(A))
+    os.remove('current'), os.symlink('next', 'current')
     lab.stop('a'), os.rename(A + '-tanist', 'next/x.db-tanist'), lab.must('init', '--keep', 'next/x.db')
     lab.serve('a', '--db', 'current/x.db'), shows(B, 1, 2)
+
+
+@case
+def a_replica_whose_link_leads_to_another_release_is_no_successor(lab):
+    create(A, 1), os.mkdir('b'), os.symlink('b', 'current'), lab.must('init', A), lab.serve('b', '--db', 'current/x.db')
+    lab.add(A, 'b'), start(lab, 'a'), shows(B, 1), os.mkdir('next'), create('next/x.db', 1)
+    os.remove('current'), os.symlink('next', 'current'), eventually(lambda: 'replicates only' in lab.problems(B))
+    assert 'leads to' in str(lab.tanist('switchover', A, '--to', 'b'))
