@@ -25,6 +25,7 @@ namespace {
 
 constexpr Nanos kHoldPatience = 5s;
 constexpr Nanos kHoldPoll = 1ms;
+constexpr Nanos kTaskMayHangAfter = 1s;
 
 // A replica creates its intent before it joins a group. Only the first install writes its first
 // slot, which a power cut may tear. The recent pages are saved after that.
@@ -285,7 +286,10 @@ failover::LogState Replica::log_state() const {
     const ReplicaShared& shared = state_->shared;
     failover::LogState log;
     log.whole = shared.whole.load() && !shared.installing.load() && !shared.held.load();
-    log.campaigns_last = shared.differs.load();
+    // A promotion waits for a group's running tasks, and one that hangs would stop all databases.
+    const Instant task_since{shared.control->group.long_work_since_ns.load()};
+    log.campaigns_last = shared.differs.load() ||
+                         (task_since.ns != 0 && boot_now() - task_since > kTaskMayHangAfter);
     if (!shared.log_is_open.load(std::memory_order_acquire)) return log;
     const Lsn durable{shared.durable_lsn.load()};
     log.applied = Lsn(shared.control->applied_lsn.load());

@@ -2,6 +2,7 @@
 from bad_block_cases import spoil
 from fairness_cases import problem_of
 from groups import *
+from voter_cases import elect
 
 FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 LEAVES_ITS_WAL = "import os, sqlite3; (db := sqlite3.connect('a/y.db')).executescript('INSERT INTO t VALUES(1)'), os._exit(0)"
@@ -165,3 +166,17 @@ def a_frozen_disk_takes_few_threads_and_holds_up_no_other_directory(lab):
         eventually(lambda: len(lab.databases('b')['problems']) == 4), insert(lab.waiting('a/x.db', 'applied:1'), 2)
         assert len(lab.databases('b')['problems']) == 4 and values('b/x.db') == [1, 2]
     become_equal('a', 'b')
+
+
+@case
+def a_replica_with_a_hanging_write_lets_another_one_win(lab):
+    create('a/y.db')
+    with lab.failing_disk(OWN_WRITES_HANG='hang'):
+        old, *rest = elect(lab, 'abc', 'durable:1')
+    key = lambda node: next(one['key'] for one in lab.must('status', node)['failover']['voters'] if one['self'])
+    sick, well = sorted(rest, key=key)  # the lower key campaigns first
+    eventually(lambda: time.time() - os.path.getctime(sick + '/y.db') > 1.1)
+    os.symlink(sick + '/y.db', 'hang'), insert(lab.waiting(old + '/y.db', 'durable:2'), 1)
+    eventually(lambda: lab.must('status', sick)['apply_stalled_seconds'] > 1), lab.kill(old)
+    assert lab.leader() == well
+    insert(lab.waiting(well + '/x.db'), 1), os.remove('hang')

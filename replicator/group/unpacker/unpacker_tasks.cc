@@ -129,6 +129,13 @@ void Unpacker::add_long_work(std::vector<std::string> names, std::future<Worker:
 }
 
 void Unpacker::end_long_work(Wait wait) {
+    // The status must name a file for which a stop or a promotion waits.
+    for (const LongWork& work : long_work_) {
+        while (wait == Wait::yes && work.then.wait_for(1s) == std::future_status::timeout) {
+            report_long_work();
+            ledger_.publish(control_->group);
+        }
+    }
     long_work_.remove_if([&](LongWork& work) {
         if (wait == Wait::no && is_running(work.then)) return false;
         const Worker::Then then = work.then.get();
