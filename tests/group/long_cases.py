@@ -178,3 +178,11 @@ def a_long_record_is_written_back_before_its_sync(lab):
     pathlib.Path('hang').touch(), lab.program(A, 'INSERT INTO ballast VALUES(zeroblob(50 << 20))')
     eventually(lambda: lab.must('status', A)['log']['end'] > 1)
     assert sum(map(dirty_bytes, glob.glob(A + '-tanist/log/*'))) < 25 << 20
+
+
+@case
+def a_long_transfer_uses_up_no_max_lag_of_other_databases(lab):
+    narrow_group(lab, 'async', rate=1e6, max_lag='8MB'), create('large', megabytes=30), os.rename('large', A)
+    eventually(lambda: logged(lab, 'b') > 3)
+    assert logged(lab, 'a') - logged(lab, 'b') < 5
+    assert failure(lab.connect('a/s.db').execute('PRAGMA busy_timeout=0'), 'INSERT INTO t VALUES(1)') is None

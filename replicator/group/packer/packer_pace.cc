@@ -45,7 +45,9 @@ void Packer::pace_long_steps() {
         if (!waits && work.is_awaited()) return true;  // that program waits only for the packer
         return work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
-    if ((!waits && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
+    // Once a change is packed, it counts against the max_lag of every database.
+    const bool is_bounded = unpack_lag_bound(control_->max_lag.load()).amount != 0;
+    if ((!waits && !is_bounded && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
         long_steps_.hurry(now);
 }
 
