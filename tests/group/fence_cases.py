@@ -57,7 +57,8 @@ def a_fenced_group_names_the_restore_of_a_damaged_file(lab):
 def a_fenced_group_names_no_file_for_its_mode_or_its_readers(lab):
     create(A, 1), create('a/y.db', 1), pathlib.Path('a/junk.db').write_bytes(b'x' * 8192), lab.cluster()
     insert(db := lab.connect(A), 2), lab.must('fence', 'a'), lab.stop('a'), lab.start('a')
-    os.chmod(A, 0o640), os.link(A, 'snapshot'), db.close(), values(A), os.remove('a/y.db')
+    os.chmod(A, 0o640), os.link(A, 'snapshot'), db.close(), values(A), stock('a/typo.db').thing.close(), os.remove('a/typo.db')
+    os.rename(A, 'a/away'), os.rename('a/away', A), os.remove('a/y.db')
     eventually(lambda: 'behind the fence: y.db;' in lab.problems('a'))
 
 

@@ -205,16 +205,31 @@ Status Packer::close_gate(Nanos patience) {
     return ok_status();
 }
 
-// Behind a closed gate nothing is packed, so the status names the files that come and go.
-void Packer::record_behind_fence(const DirectoryWatch::Change& change, const Work& work) {
-    const bool is_copy = change.is_write && change.bypasses_sqlite && work.overwritten;
-    const bool is_new = change.is_write && !ledger_.files().contains(change.name);
-    if (!(is_copy || is_new || change.is_of_name) || !behind_fence_.insert(change.name).second)
-        return;
-    ledger_.set_problem(
-        kChangedBehindFence,
-        refused("these files have changed behind the fence: " + say_names(behind_fence_) +
-                "; only tanist unfence replicates that, and a promotion undoes it"));
+// A node that is set back or superseded has a closed gate, too. An unfence is no way on for it.
+bool Packer::is_fenced_by_operator() const {
+    if (gate_ != Gate::closed) return false;
+    const Result<NodeFile> node = read_node_file(layout_.node());
+    return node && !node->behind && node->superseded_by == Epoch(0);
+}
+
+// Behind a closed gate nothing is packed, so the status names the files that come and go. Marks and
+// checkpoints are writes, too, and a copied group has other identities than its ledger.
+void Packer::record_behind_fence(const DirectoryWatch::Change& change) {
+    if (behind_.contains(change.name) || (!change.is_of_name && !change.is_write)) return;
+    const KnownFile known = ledger_.get(change.name);
+    const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
+    const bool is_there = stamp && stamp->bytes != 0;
+    const bool is_same = known.tag == 0 ? !is_there : is_there && known.life != 0;
+    if (!is_same ||
+        (is_there && change.is_of_name && stamp->identity() != known.place.stamp.identity()))
+        behind_fence_.insert(change.name);
+    else if (change.is_of_name)
+        behind_fence_.erase(change.name);
+    const std::string sentence =
+        "these files have changed behind the fence: " + say_names(behind_fence_) +
+        "; only tanist unfence replicates that, and a promotion undoes it";
+    ledger_.set_problem(kChangedBehindFence,
+                        behind_fence_.empty() ? ok_status() : refused(sentence));
 }
 
 // Only a daemon sets the mark. If this node has not, the file is a copy of a replica's.
