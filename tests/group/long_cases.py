@@ -180,9 +180,25 @@ def a_long_record_is_written_back_before_its_sync(lab):
     assert sum(map(dirty_bytes, glob.glob(A + '-tanist/log/*'))) < 25 << 20
 
 
-@case
-def a_long_transfer_uses_up_no_max_lag_of_other_databases(lab):
-    narrow_group(lab, 'async', rate=1e6, max_lag='8MB'), create('large', megabytes=30), os.rename('large', A)
-    eventually(lambda: logged(lab, 'b') > 3)
+def uses_up_no_max_lag(lab, change):
+    narrow_group(lab, 'async', rate=1e6, max_lag='8MB'), change(), eventually(lambda: logged(lab, 'b') > 3)
     assert logged(lab, 'a') - logged(lab, 'b') < 5
     assert failure(lab.connect('a/s.db').execute('PRAGMA busy_timeout=0'), 'INSERT INTO t VALUES(1)') is None
+
+
+@case
+def a_long_transfer_uses_up_no_max_lag_of_other_databases(lab):
+    uses_up_no_max_lag(lab, lambda: (create('large', megabytes=30), os.rename('large', A)))
+
+
+@case
+def a_large_commit_uses_up_no_max_lag_of_other_databases(lab):
+    create(A, 1), (kept := [])
+    uses_up_no_max_lag(lab, lambda: kept.append(lab.connect(A).execute('CREATE TABLE z AS SELECT randomblob(30000000)')))
+
+
+@case
+def many_new_files_use_up_no_max_lag_of_other_databases(lab):
+    for number in range(60):
+        create(f'{number}.new'), run(f'{number}.new', 'INSERT INTO ballast VALUES(randomblob(500000))')
+    uses_up_no_max_lag(lab, lambda: [os.rename(f'{number}.new', f'a/{number}.db') for number in range(60)])

@@ -200,7 +200,10 @@ class Packer {
     // packer_pace.cc
     bool commits_wait() const;
     bool has_recent_commits() const;
-    bool commits_need_link() const { return commits_wait() || has_recent_commits(); }
+    bool has_lag_bound() const;
+    bool commits_need_link() const {
+        return commits_wait() || has_lag_bound() || has_recent_commits();
+    }
     void pace_long_steps();
     bool has_streaming_replica() const;
     // packer_scan.cc

@@ -17,6 +17,11 @@ bool Packer::commits_wait() const {
     return policy_of_node(control_).rule.waits() || !rules_in_force(control_, boot_now()).empty();
 }
 
+// Once a change is packed, it counts against the max_lag of every database.
+bool Packer::has_lag_bound() const {
+    return unpack_lag_bound(control_->max_lag.load()).amount != 0;
+}
+
 // True: more small commits are likely, and would queue behind large changes on the link. An archive
 // needs those changes, too, and no replica may keep them from it for long.
 bool Packer::has_recent_commits() const {
@@ -30,7 +35,8 @@ bool Packer::has_recent_commits() const {
 }
 
 // A slow job keeps its file's commits from the archive, and lets its WAL grow. So jobs wait for the
-// link only while commits need it. An interrupted job hurries, because a slow one might never end.
+// link only while commits or max_lag need it. An interrupted job hurries, because a slow one might
+// never end.
 void Packer::pace_long_steps() {
     const Instant now = boot_now();
     long_steps_.set_streaming(has_streaming_replica(), now);
@@ -39,14 +45,14 @@ void Packer::pace_long_steps() {
     if (long_steps_.has_room(now)) return;
     const bool is_degraded = control_->confirmations == 1;  // the voters ask for none
     const bool waits = is_degraded ? !rules_in_force(control_, now).empty() : commits_wait();
-    const auto is_urgent = [waits](const auto& one) {
+    const bool is_bounded = has_lag_bound();
+    const auto is_urgent = [&](const auto& one) {
         const Work& work = *one.second;
         if (!work.job) return false;
-        if (!waits && work.is_awaited()) return true;  // that program waits only for the packer
+        // That program waits only for the packer.
+        if (!waits && !is_bounded && work.is_awaited()) return true;
         return work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
-    // Once a change is packed, it counts against the max_lag of every database.
-    const bool is_bounded = unpack_lag_bound(control_->max_lag.load()).amount != 0;
     if ((!waits && !is_bounded && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
         long_steps_.hurry(now);
 }
