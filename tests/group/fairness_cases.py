@@ -427,7 +427,7 @@ def an_engine_without_the_settings_of_its_service_deletes_no_copy(lab):
     services_keep_removed(lab, '36500d'), lab.kill('a'), (copy := expired_copy('a', 'y.db')).touch()
     with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'):
         lab.program('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
-    eventually(lambda: not os.path.exists('b/x.db-wal')), lab.serve('a', '--config', 'service.toml')
+    eventually(lambda: not os.path.exists('b/x.db-wal')), lab.serve('a', '--config', 'a.toml')
     assert copy.exists()
 
 

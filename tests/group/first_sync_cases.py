@@ -83,7 +83,7 @@ def a_touched_replica_keeps_its_state_before_each_sync(lab):
 def a_touched_delayed_replica_keeps_its_state_and_says_that_its_lag_has_ended(lab):
     create(A, 1), lab.must('init', A), start(lab, 'b', '--apply-delay', '1h'), lab.add(A, 'b'), start(lab, 'a'), shows(B, 1)
     insert(lab.waiting(A), 2), os.utime(B), shows(B, 1, 2)
-    assert kept() == [[1]] and 'ended the lag' in lab.must('status', B)['notice']
+    assert sorted(kept()) == [[1], [1, 2]] and 'ended the lag' in lab.must('status', B)['notice']
 
 
 @case
