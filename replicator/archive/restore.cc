@@ -172,7 +172,7 @@ Status refuse_unmounted(const Location& archive) {
 
 // An empty archive lets an empty database begin, and every copy would follow that. So the archive
 // must be on its former disk, and the node must have no replicas. A directory that this node has
-// used may only be renamed. `found_empty` fails if that directory has come back meanwhile.
+// used may be merely renamed. `found_empty` fails if that directory has come back meanwhile.
 Status refuse_empty_start(const Layout& layout, const Location& archive, Store& found_empty) {
     const bool was_used = archive.bucket.empty() && path_exists(layout.archive_disk());
     if (was_used) TANIST_TRY(open_store(archive, -1, layout.archive_disk())->list("", ""));

@@ -29,7 +29,7 @@ bool is_dated_copy(const std::string& file) {
            !file.ends_with("-shm");
 }
 
-// When this machine has booted, by the present wall clock.
+// The time of the boot, by the present wall clock.
 int64_t booted_unix_ns() { return unix_now_ns() - boot_now().ns; }
 
 // The length of the directory tells s/x.db from s%x.db. Escapes could make the name too long.

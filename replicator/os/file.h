@@ -191,7 +191,8 @@ Result<std::vector<std::string>> read_lines(const std::string& path);  // of a f
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);
 
 // The absence of a node's state file is a fact, such as "not held" or "has not voted". But its
-// directory may be away for a moment, during a rename or a mount. The next three then fail with io.
+// directory may be away for a moment, during a rename or a mount. The next three functions then
+// fail with io.
 //
 // Call this after a lookup of `path` has failed. Returns T() only if the directory lacks that file.
 template <typename T>

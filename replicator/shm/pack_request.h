@@ -46,7 +46,7 @@ class PackQuestion {
 // The files of a group that are not up to date, as its daemon last said. A name that begins with a
 // dot stands for more than one database.
 struct GroupProblem {
-    // True if it is a problem of this database, of its directory, or of the whole group.
+    // True for a problem of `database`, of its directory, or of the whole group.
     bool concerns(const std::string& database) const {
         if (!name.starts_with("./")) return name == database || name.starts_with('.');
         return name == "./" + database.substr(0, database.rfind('/') + 1);
@@ -54,7 +54,7 @@ struct GroupProblem {
     std::string name;
     std::string sentence;
 };
-inline constexpr const char* kChangedBehindFence = ".fence";  // such a name
+inline constexpr const char* kChangedBehindFence = ".fence";  // a GroupProblem::name
 std::vector<GroupProblem> read_group_problems(const Layout& layout);
 std::string unsaved_problems_of(const Layout& group);  // see ControlGroup::problems_unsaved
 // For a request without an answer. refused: the daemon reports why it cannot take this file.

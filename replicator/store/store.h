@@ -39,7 +39,8 @@ class Store {
     // folder that does not exist is empty.
     virtual Result<std::vector<StoredObject>> list(const std::string& folder,
                                                    const std::string& after) = 0;
-    // A store of the same place that has made no call yet. Null: this one will do. Does no I/O.
+    // A store of the same place that has made no call yet. Null: use the present store. Does no
+    // I/O.
     virtual std::unique_ptr<Store> anew() const { return nullptr; }
     // The last write of `disk_note` has failed: see open_store(). Does no I/O.
     virtual bool disk_note_fails() const { return false; }

@@ -105,7 +105,7 @@ Status Packer::take_files_over() {
         TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
     }
     if (is_promoted || !ledger_.loaded()) ledger_ = Ledger(layout_);
-    // A ledger that the disk has lost counts as none. Another one may show restores and losses.
+    // A ledger with a bad block counts as none. A sound ledger may show restores and losses.
     if (const Status loaded = ledger_.loaded(); !loaded && !is_damage(loaded.error()))
         return loaded;
     TANIST_TRY(recall_differing());

@@ -92,8 +92,8 @@ Status Packer::may_drain() {
     return refuse_unpacked_commits();
 }
 
-// A switchover or a fence does not wait for a damaged file, which may be its reason. The pack has
-// all commits of a file that is behind.
+// A switchover or a fence does not wait for a damaged file, because the damage may be the reason
+// for the command. The pack has all commits of a file that is behind.
 bool Packer::is_excused(const std::string& name, const Work& work) const {
     const Errc code = work.failure.code;
     const bool is_damaged = code == Errc::invalid || code == Errc::corrupt ||
@@ -205,7 +205,8 @@ Status Packer::close_gate(Nanos patience) {
     return ok_status();
 }
 
-// A node that is set back or superseded has a closed gate, too. An unfence is no way on for it.
+// A node that is set back or superseded has a closed gate, too. Such a node must not advise an
+// unfence.
 bool Packer::is_fenced_by_operator() const {
     if (gate_ != Gate::closed) return false;
     const Result<NodeFile> node = read_node_file(layout_.node());
@@ -246,7 +247,8 @@ void Packer::report_unmarked(Error why) {
     ledger_.set_problem(".", std::move(why).in("a database may lack its read-only mark"));
 }
 
-// A fence's mark goes with the WAL that has it. The next mark would hide that loss from the job.
+// If a WAL is lost, the fence's mark in that WAL is lost, too. The next mark would hide that loss
+// from the job.
 void Packer::remember_lost_wal(const std::string& name, const FileView& view, Pack& pack) {
     const auto packed = pack.find(name);
     if (!packed || !*packed || !has_lost_wal(**packed, view.place())) return;

@@ -122,7 +122,7 @@ Status Packer::list_directories(Instant until, std::vector<std::string>& names) 
 }
 
 // A watch reports neither a mount nor the rename of a parent directory. A group may have thousands
-// of directories, so only those are identified that are not the listed ones.
+// of directories, so the packer identifies only a directory that differs from the listed one.
 void Packer::compare_directories() {
     std::vector<Lookups::Lookup> lookups;
     for (const std::string& directory : watch_.patterns().directories()) {

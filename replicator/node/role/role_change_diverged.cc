@@ -14,8 +14,8 @@
 namespace tanist {
 namespace {
 
-// Such a file may only be touched. If it is another one, its copy with the rest of the log is
-// wrong.
+// A file in doubt may be merely touched. If the file was replaced, a copy with the rest of the log
+// is wrong.
 bool is_doubted_before_end(const Layout& layout, const Log& log) {
     const Result<std::optional<Intent>> last = read_intent(layout.intent());
     return !last ||
@@ -94,7 +94,8 @@ Status RoleChange::save_tail(const Divergence& found, bool& is_saved) {
         const Status done = save_changed_files(
             site_.api, site_.layout, {transactions, copy_complete, cuts, found.primary_epoch});
         if (!is_doubted) return done;
-        // The copies may be wrong, so they stand for no file. A wrong pack stays unreadable.
+        // The copies may be wrong, so the unpacker must save the files, too. A retry mends no wrong
+        // pack.
         const bool may_pass =
             !done && !is_damage(done.error()) &&
             (done.error().code == Errc::io || done.error().code == Errc::no_space);
