@@ -67,13 +67,14 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
 // True for the pack and the databases of a replica or of a fenced node. A damaged file has no mark.
 Result<bool> is_marked_file(const SqliteApi& api, const std::string& path);
 // Compares the files of this machine with its pack, while both may change. `only`: as above.
+// The files of `left_out` are not opened.
 struct FilesCompared {
     std::vector<std::string> names;
     std::map<std::string, std::string> differing;  // name and reason
     NameSet locked;  // those of `differing` that were too busy to be read
 };
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
-                                    const std::string& only);
+                                    const std::string& only, const NameSet& left_out = {});
 
 // True if a primary's file has lost commits with its WAL, and its pack has them.
 bool lacks_packed_wal(const SqliteApi& api, const Layout& layout, const std::string& name);

@@ -143,13 +143,13 @@ Result<bool> is_marked_file(const SqliteApi& api, const std::string& path) {
 }
 
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
-                                    const std::string& only) {
+                                    const std::string& only, const NameSet& left_out) {
     const auto pack = TANIST_TRY(Pack::open_to_read(api, layout.db));
     std::map<std::string, Difference> open;
     for (const auto& names : {pack->names(), list_files(layout, "", {}, only)}) {
         if (!names) return names.error();
         for (const std::string& name : *names) {
-            if (only.empty() || name == only) open[name];
+            if ((only.empty() || name == only) && !left_out.contains(name)) open[name];
         }
     }
     if (open.empty() && !only.empty())

@@ -18,6 +18,7 @@
 #include "replicator/base/result.h"
 #include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
+#include "replicator/group/threads/hanging_task.h"
 #include "replicator/log/log.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/role_host.h"
@@ -48,6 +49,7 @@ struct EngineOptions {
     bool holds_epoch = true;
     Furthest furthest = {};              // if the host has asked
     std::shared_ptr<Log> log = nullptr;  // just promoted: still open from the replica
+    HangingTasks hanging_tasks = {};     // the same; see Packer
 };
 
 class Engine {

@@ -121,7 +121,7 @@ Status ApplyLoop::open(std::string* sync_reason) {
 
 void ApplyLoop::open_files() {
     if (!shared_.layout.is_group() || unpacker_) return;
-    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control);
+    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control, hanging_);
 }
 
 int64_t ApplyLoop::intent_written_ns() const {

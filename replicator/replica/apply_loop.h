@@ -36,6 +36,7 @@ class ApplyLoop {
     // First applies what is durable and committed. Abandons a sync that is not installed. After an
     // installed sync, the sync's log replaces the log. Requires: the store thread has stopped.
     void stop();
+    HangingTasks take_hanging_tasks() { return std::move(hanging_); }  // after stop()
 
   private:
     void run();
@@ -90,6 +91,7 @@ class ApplyLoop {
     std::unique_ptr<LogReader> reader_;
     IntentFile intent_;
     std::unique_ptr<Applier> applier_;
+    HangingTasks hanging_;                   // between two unpackers
     std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;

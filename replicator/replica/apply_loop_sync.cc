@@ -99,16 +99,21 @@ Status save_from_file(const SqliteApi& api, const Layout& layout, const std::str
 }
 
 // Saves the files that are not among `saved`, or differ from the pack. An error names a file that
-// has no copy. Requires: this process has no connection to the files.
+// has no copy. Requires: only the tasks in `hanging` have a connection to a file.
 Status save_other_files(const SqliteApi& api, const Layout& layout, uint64_t new_bytes,
-                        NameSet& saved) {
-    const Result<FilesCompared> compared = compare_files(api, layout, "");
+                        const HangingTasks& hanging, NameSet& saved) {
+    NameSet in_use;
+    for (const HangingTask& task : hanging) in_use.insert(task.names.begin(), task.names.end());
+    const Result<FilesCompared> compared = compare_files(api, layout, "", in_use);
     std::vector<std::string> names = TANIST_TRY(list_files(layout));
     std::erase_if(names, [&](const std::string& name) {
-        return is_missing_or_empty(layout.path_of(name)) ||
+        return in_use.contains(name) || is_missing_or_empty(layout.path_of(name)) ||
                (saved.contains(name) && compared && !compared->differing.contains(name));
     });
     Status all = ok_status();
+    if (!in_use.empty())
+        all = hangs(layout.path_of(hanging.front().names[0]))
+                  .in("the copies lack the file " + hanging.front().names[0]);
     for (const std::string& name : names) {
         const Result<FileStat> file = stat_path(layout.path_of(name));
         Status one = file ? check_room_for_copy(layout, file->bytes, new_bytes) : file.error();
@@ -246,8 +251,10 @@ Result<std::string> ApplyLoop::copy_group() {
         TANIST_TRY(check_room_for_copy(shared_.layout, bytes_of(pack), new_bytes));
         from_pack = save_from_pack(shared_.api, shared_.layout, saved);
     }
+    if (unpacker_) unpacker_->interrupt();
     const bool had_unpacker = std::exchange(unpacker_, nullptr) != nullptr;
-    const Status from_files = save_other_files(shared_.api, shared_.layout, new_bytes, saved);
+    const Status from_files =
+        save_other_files(shared_.api, shared_.layout, new_bytes, hanging_, saved);
     if (had_unpacker) open_files();
     if (saved.empty() && applier_) TANIST_TRY(from_pack);
     if (saved.empty()) return from_files ? Result<std::string>("") : from_files.error();

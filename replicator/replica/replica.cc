@@ -234,7 +234,7 @@ Result<Lsn> Replica::hold(bool held) {
     return Lsn(shared.control->applied_lsn.load());
 }
 
-Result<std::unique_ptr<Log>> Replica::finish() {
+Result<Replica::Finished> Replica::finish() {
     ReplicaShared& shared = state_->shared;
     if (shared.held.load()) {
         return Error{Errc::refused, shared.layout.db +
@@ -261,7 +261,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
         return refused(shared.layout.db + " cannot be synced to its disk; check that disk");
     if (at == end) {
         drop_staged_pages(shared);
-        return std::move(shared.log);
+        return Finished{std::move(shared.log), state_->apply.take_hanging_tasks()};
     }
     if (shared.lost_sync.load()) return refused("the replica must start again first; repeat this");
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
@@ -286,7 +286,7 @@ failover::LogState Replica::log_state() const {
     const ReplicaShared& shared = state_->shared;
     failover::LogState log;
     log.whole = shared.whole.load() && !shared.installing.load() && !shared.held.load();
-    // A promotion waits for a group's running tasks, and one that hangs would stop all databases.
+    // If a group's task hangs, that database would take no writes after a promotion.
     const Instant task_since{shared.control->group.long_work_since_ns.load()};
     log.campaigns_last = shared.differs.load() ||
                          (task_since.ns != 0 && boot_now() - task_since > kTaskMayHangAfter);

@@ -13,6 +13,7 @@
 
 #include "failover/core/node_context.h"
 #include "replicator/config/settings.h"
+#include "replicator/group/threads/hanging_task.h"
 #include "replicator/log/log.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/sqlite/sqlite_api.h"
@@ -41,8 +42,12 @@ class Replica {
     ~Replica();
     // Stops after applying everything that was received, even if the primary did not report it as
     // committed. refused: the log does not lead the database to the log's end; nothing is lost.
-    // Returns the open log.
-    Result<std::unique_ptr<Log>> finish();
+    // In a group, it does not wait for a task that hangs in one database.
+    struct Finished {
+        std::unique_ptr<Log> log;  // open
+        HangingTasks hanging_tasks;
+    };
+    Result<Finished> finish();
     // Stops applying, or goes on. Lasts until the opposite order, also across restarts. Returns the
     // last record that readers see. busy: a commit is still being applied; nothing follows it.
     Result<Lsn> hold(bool held);

@@ -72,3 +72,24 @@ def no_reads_are_routed_to_a_new_replica_before_its_files_are_there_or_named(lab
     answer = lambda: probe.close() or probe.request('GET', '/replica') or probe.getresponse().status
     assert answer() == 503 or lab.databases('b')['with_problem']
     eventually(lambda: answer() == 200)
+
+
+@case
+def the_sync_of_a_delayed_replica_does_not_wait_for_a_hanging_write(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), lab.stop('b'), os.symlink('b/y.db*', 'hang')
+    with lab.failing_disk(WRITES_HANG='hang', OWN_WRITES_HANG='hang'):
+        lab.start('b', '--apply-delay', '1s')
+    insert(lab.waiting('a/y.db'), 1), eventually(lambda: os.path.exists('hang.seen')), sync(lab)
+    insert(lab.waiting('a/x.db'), 2), shows('b/x.db', 2)
+    assert removed('b') == [[], [1]] and 'the copies lack the file y.db' in open('b.log').read()
+    os.remove('hang'), insert(lab.waiting('a/y.db'), 2), shows('b/y.db', 1, 2)
+
+
+@case
+def a_former_primary_follows_beside_a_file_whose_comparison_hangs(lab):
+    create('a/w.db', 1), os.utime('a/w.db', (1, 1)), [create(f'a/x{n}.db') for n in range(200)]  # a switchover marks the 200 newest
+    with lab.failing_disk(OWN_READS_HANG='hang'):
+        lab.cluster()
+    os.symlink('a/w.db', 'hang'), lab.must('switchover', 'a'), eventually(lambda: os.path.exists('hang.seen'))
+    insert(lab.waiting('b/w.db'), 2), insert(lab.waiting('b/x0.db', 'applied:1'), 1), os.remove('hang'), lab.streams('b')
+    assert values('a/w.db') == [1, 2] and not lab.saved('a')

@@ -46,12 +46,13 @@ Status check_configured(const Patterns& patterns, const Patterns& configured) {
 }  // namespace
 
 Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-               const Patterns& configured, Control& control, Capture capture)
+               const Patterns& configured, Control& control, Capture capture, HangingTasks hanging)
     : api_(api),
       layout_(layout),
       control_(control),
       capture_(std::move(capture)),
       has_configured_patterns_(check_configured(patterns, configured)),
+      hanging_(std::move(hanging)),
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     comparison_.resume(ledger_.names());
@@ -102,7 +103,7 @@ Status Packer::take_files_over() {
     const bool is_promoted = TANIST_TRY(has_state_file(layout_.follows()));
     if (is_promoted) {
         TANIST_TRY(write_names(layout_.unsaved(), {}));  // the files get those states back
-        TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
+        TANIST_TRY(Unpacker(api_, layout_, control_, hanging_).hand_over());
     }
     if (is_promoted || !ledger_.loaded()) ledger_ = Ledger(layout_);
     // A ledger with a bad block counts as none. A sound ledger may show restores and losses.
@@ -154,6 +155,7 @@ void Packer::run() {
         } else if (!draining_) {
             if (boot_now() >= stamps_due_) {
                 compare_stamps();
+                hanging_.remove_if([](const HangingTask& task) { return !is_running(task.end); });
                 if (!overdue_comparison_.valid()) comparison_.take_requests();
                 if (pack_) pack_->write_back_when_due(control_);
                 ledger_.set_problem(".files", restore_own_files());

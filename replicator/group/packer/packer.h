@@ -23,7 +23,7 @@
 #include "replicator/group/lookups.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/group/packer/step_window.h"
-#include "replicator/group/threads/worker.h"
+#include "replicator/group/threads/hanging_task.h"
 #include "replicator/shm/pack_request.h"
 #include "replicator/sqlite/foreign_writers.h"
 
@@ -37,8 +37,9 @@ class Packer {
 
     // `control` must outlive this object. If one of the `configured` patterns is not among
     // `patterns`, the status shows a problem. If `patterns` has more, the status shows a notice.
+    // `hanging`: from the replica, at a promotion. The destructor waits for those tasks.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-           const Patterns& configured, Control& control, Capture capture);
+           const Patterns& configured, Control& control, Capture capture, HangingTasks hanging);
     ~Packer();
 
     // A fence takes three steps, so that the commits from before it reach the replicas.
@@ -273,6 +274,8 @@ class Packer {
     void retry(const std::string& name, Work& work, const Error& error);
     // packer_disks.cc
     bool begin_step(const std::string& name, Work& work);
+    std::optional<Instant> hangs_since(const std::string& name) const;
+    std::optional<Instant> probe(const std::string& name, const Work& work);
     std::optional<Instant> prefetch(const std::string& name, const Work& work);
     std::optional<Instant> is_full_since(Lookups::Disk disk) const;
     bool take_thread(const Work& work);
@@ -306,6 +309,7 @@ class Packer {
 
     std::mutex mutex_;          // guards the rest
     std::vector<File> places_;  // see check_place()
+    HangingTasks hanging_;      // their files are in `behind_`
     DirectoryWatch watch_;
     WakePipe requests_;
     Ledger ledger_;

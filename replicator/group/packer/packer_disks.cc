@@ -27,11 +27,9 @@ bool Packer::begin_step(const std::string& name, Work& work) {
     work.disk = lookups_.disk_of(name);
     const bool is_other_disk = work.disk != Lookups::kDiskOfPack;
     const std::optional<Instant> full_since = is_full_since(work.disk);
-    std::optional<Instant> since;
-    if (reader.is_reading())
-        since = reader.overdue_since();
-    else
-        since = full_since && is_other_disk ? full_since : prefetch(name, work);
+    std::optional<Instant> since = reader.is_reading() ? reader.overdue_since() : hangs_since(name);
+    if (!since && is_other_disk) since = full_since ? full_since : probe(name, work);
+    if (!since) since = prefetch(name, work);
     if (since) {
         wait_for_disk(name, work, *since);
         return false;
@@ -41,6 +39,24 @@ bool Packer::begin_step(const std::string& name, Work& work) {
     if (std::exchange(work.waits_for_disk, false) && work.failing_since.ns == 0)
         ledger_.set_problem(name, ok_status());
     return true;
+}
+
+// Nothing: no task of an unpacker has this file.
+std::optional<Instant> Packer::hangs_since(const std::string& name) const {
+    for (const HangingTask& task : hanging_) {
+        if (is_running(task.end) && std::ranges::count(task.names, name) != 0) return task.since;
+    }
+    return {};
+}
+
+// After a promotion, the first step of a file writes it. Returns since when the file's disk has not
+// answered.
+std::optional<Instant> Packer::probe(const std::string& name, const Work& work) {
+    const auto known = ledger_.files().find(name);
+    const bool is_marked = known != ledger_.files().end() && known->second.marked;
+    const bool writes = behind_.contains(name) || (is_marked && is_writable());
+    if (!writes || work.job || draining_ || lookups_.probe_disk(name)) return {};
+    return lookups_.waits_since(directory_part(name)).value_or(boot_now());
 }
 
 // Returns since when the file waits for a lookup. A busy file needs none, so its commits wake no
@@ -112,7 +128,8 @@ void Packer::wait_for_disk(const std::string& name, Work& work, Instant since) {
         rest(name);
 }
 
-// Fails if a read or a lookup has been running for `longest`. The node cannot stop until that ends.
+// Fails if a read, a lookup or a task has been running for `longest`. The node cannot stop until
+// that ends.
 Status Packer::check_reads(Nanos longest) const {
     const Instant now = boot_now();
     if (is_running(overdue_comparison_) && now - comparison_began_ >= longest)
@@ -121,6 +138,10 @@ Status Packer::check_reads(Nanos longest) const {
         const BoundedReader& reader = work.view.reader();
         if (reader.is_reading() && now - *reader.overdue_since() >= longest)
             return hangs(work.view.path());
+    }
+    for (const HangingTask& task : hanging_) {
+        if (is_running(task.end) && now - task.since >= longest)
+            return hangs(layout_.path_of(task.names[0]));
     }
     return lookups_.check(longest);
 }

@@ -337,6 +337,9 @@ Status Packer::keep_behind(const std::string& from, const std::string& to) {
     if (doubted.contains(from)) doubted.insert(to);
     TANIST_TRY(write_names(layout_.doubted(), doubted));
     behind_.insert(to);
+    for (HangingTask& task : hanging_) {
+        if (std::ranges::count(task.names, from) != 0) task.names.push_back(to);
+    }
     return write_names(layout_.behind(), behind_);
 }
 
@@ -494,6 +497,7 @@ Status Packer::mark_all() {
         // If an absent directory comes later, a routine round marks its files.
         const Result<bool> may_hide_files = listed ? false : is_there(layout_.path_of(directory));
         if (!may_hide_files || *may_hide_files) outcome = listed;
+        lookups_.record_disk(directory);
     }
     if (gate_ != Gate::closed) ledger_.set_problem(".wals", ok_status());
     if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
@@ -503,6 +507,7 @@ Status Packer::mark_all() {
         if (auto opened = Pack::open_to_read(api_, layout_.db)) pack = std::move(*opened);
     }
     for (const std::string& name : names) {
+        if (is_writable() && !lookups_.probe_disk(name)) continue;  // its step takes the mark off
         // The close of a second view would drop the locks of the first.
         const auto work = work_.find(name);
         FileView own(api_, layout_.path_of(name));

@@ -57,10 +57,11 @@ std::map<int64_t, std::string> find_last_names(const std::vector<Pack::Change>& 
 
 }  // namespace
 
-Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
-    : api_(api),
-      layout_(layout),
+Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control,
+                   HangingTasks& hanging)
+    : context_(new Context{api, layout}),
       control_(control),
+      hanging_(hanging),
       open_max_(std::min(kOpenFilesMax, allow_many_descriptors() / 8)),
       ledger_(layout),
       follows_(stat_path(layout.follows()).ok()) {
@@ -71,7 +72,6 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
 }
 
 Unpacker::~Unpacker() {
-    end_long_work(Wait::yes);
     close_all();
     ledger_.save();
     if (pack_) static_cast<void>(save_doubts());  // a doubt that stays costs only a copy
@@ -81,7 +81,7 @@ Unpacker::~Unpacker() {
 Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers, bool records_wait) {
     for_readers_ = for_readers;
     records_wait_ = records_wait;
-    end_long_work(Wait::no);
+    end_long_work();
     round(applied, limits::kLargeFileBytes);
     if (boot_now() >= close_due_) {
         close_idle();
@@ -163,14 +163,16 @@ void Unpacker::save_differing() {
 }
 
 Status Unpacker::finish() {
-    end_long_work(Wait::yes);
     for (auto& [name, behind] : behind_) behind.due = {};
     round({}, limits::kHugeWorkBytes);
     const Instant give_up = boot_now() + kLockedFilePatience;
-    const auto is_huge = [](const auto& one) { return one.second.is_long; };
-    while (!pack_ || !std::ranges::all_of(behind_, is_huge)) {
+    const auto is_left_to_packer = [this](const auto& one) {
+        return one.second.is_long || !may_begin(one.first, one.second);
+    };
+    while (!pack_ || !std::ranges::all_of(behind_, is_left_to_packer)) {
         if (boot_now() >= give_up) return failure_;
         pause_for(kLongWorkPoll);
+        end_long_work();
         round({}, limits::kHugeWorkBytes);
     }
     ledger_.save();
@@ -213,6 +215,7 @@ Status Unpacker::hand_over() {
         if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
             (singly && !behind.contains(name) && !sync_database(layout_.path_of(name))))
             failed.insert(name);
+        if (behind.contains(name)) continue;  // a call for that file may hang
         const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
         const bool is_in_place = stamp && stamp->identity() == known.place.stamp.identity();
         if (!is_in_place || has_readers_of_lost_wal(layout_.path_of(name), users))
@@ -262,6 +265,7 @@ Status Unpacker::open_pack() {
     trusted_ = *behind;
     differing_saved_ = TANIST_TRY(read_names(layout_.differing()));
     differing_.insert(differing_saved_.begin(), differing_saved_.end());
+    take_hanging_tasks();  // the doubts are known now
     pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
     return ok_status();
 }
@@ -289,16 +293,19 @@ Status Unpacker::unpack(Lsn applied) {
 
 // Only this state of the pack tells whether a file has commits of its own. An absent file has none,
 // so a new replica makes its files in ordinary rounds. A snapshot keeps that state for huge files.
+// An overdue task keeps it with its connection.
 Status Unpacker::begin_to_follow() {
-    end_long_work(Wait::yes);
     const uint64_t bytes_max = std::exchange(bytes_max_, limits::kHugeWorkBytes);
     for (const std::string& name : NameSet(backlog_)) {
-        if (path_exists(layout_.path_of(name))) TANIST_TRY(update({name}, Queue::rest, {}));
+        if (!may_begin(name))
+            take_from_backlog(name);  // it stays in doubt
+        else if (path_exists(layout_.path_of(name)))
+            TANIST_TRY(update({name}, Queue::rest, {}));
     }
     bytes_max_ = bytes_max;
     std::vector<std::string> huge;
     for (const auto& [name, behind] : behind_) {
-        if (behind.is_long) huge.push_back(name);
+        if (behind.is_long && !behind.has_thread) huge.push_back(name);
     }
     if (!huge.empty()) begin_long_update(huge, TANIST_TRY(Pack::open_to_read(api_, layout_.db)));
     TANIST_TRY(save_doubts());

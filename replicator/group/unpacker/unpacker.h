@@ -5,7 +5,7 @@
 //
 // No file may delay another one. So the apply thread only decides, and tasks on other threads read
 // and write the files. It waits for a short task, unless that task becomes overdue. A task that is
-// known to be long gets one of two further threads. A promotion uses no thread.
+// known to be long gets one of two further threads.
 #pragma once
 
 #include <future>
@@ -15,15 +15,16 @@
 #include "replicator/group/comparison/comparison_queue.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/lookups.h"
-#include "replicator/group/threads/worker.h"
+#include "replicator/group/threads/hanging_task.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
 
 class Unpacker {
   public:
-    // `control` must outlive this object.
-    Unpacker(const SqliteApi& api, const Layout& layout, Control& control);
+    // `control` and `hanging` must outlive this object. It takes over the tasks in `hanging`.
+    Unpacker(const SqliteApi& api, const Layout& layout, Control& control, HangingTasks& hanging);
+    // Waits for all tasks, and closes all files. See interrupt().
     ~Unpacker();
 
     // The pack is at `applied`. Returns the LSN that all files have reached, and fills `late`. On a
@@ -40,10 +41,12 @@ class Unpacker {
     // Compares every page of every file with the pack, in short steps between commits.
     // Layout::differing() names each file that differs, until a later comparison finds it equal.
     void compare_all();
-    // Ends long work early, so that the destructor waits for no huge file. Call it for a promotion.
-    void interrupt() { interrupted_.store(true); }
+    // Ends long work early, so that the destructor waits for no huge file. The destructor then puts
+    // each task that takes longer than kHangPatience into `hanging`.
+    void interrupt() { context_->interrupted.store(true); }
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
     // A file that needs more than limits::kHugeWorkBytes of work is left to the packer.
+    // So is a file whose task goes to `hanging`.
     // Layout::behind() names the files that are not equal to the pack, or may not stay so.
     Status hand_over();
 
@@ -74,7 +77,13 @@ class Unpacker {
         Instant used;
     };
 
-    // `call` may use only what it has captured, and the files of `names`.
+    // What the tasks use. It outlasts the unpacker if a task hangs.
+    struct Context {
+        const SqliteApi& api;
+        const Layout layout;
+        std::atomic<bool> interrupted{false};
+    };
+    // `call` may use only what it has captured, the Context, and the files of `names`.
     struct Task {
         std::vector<std::string> names;
         Worker::Call call;
@@ -86,15 +95,16 @@ class Unpacker {
         bool is_overdue = false;  // false: it was known to be long
         std::vector<std::string> names;
         std::future<Worker::Then> then;
+        bool is_taken_over = false;              // it was a HangingTask
         bool is_named = false;                   // its first file has a problem
         std::shared_ptr<const FileCopy> copy{};  // of the first file, in a long update
         OldChanges old_changes{};                // since its target()
     };
-    enum class Wait { no, yes };
 
     static constexpr Nanos kChoreLongest = 5ms;
     static constexpr Nanos kUnpackLongest = 20ms;
     static constexpr Nanos kLockedFilePatience = 1s;
+    static constexpr Nanos kHangPatience = 1s;  // if the caller needs the state of every file
     static constexpr size_t kTasksAtOnce = 32;  // share one wake-up of the worker
 
     bool does_all() const { return bytes_max_ > limits::kLargeFileBytes; }
@@ -128,11 +138,15 @@ class Unpacker {
     bool may_begin(const std::string& name, const Behind& behind) const;  // spares the search
     bool has_room_for_overdue(const std::string& name) const;
     size_t free_threads() const;
-    bool run(std::vector<Task> tasks, Instant until);  // false: one is overdue
+    Nanos task_patience() const;
+    bool run(std::vector<Task> tasks, Instant until, Nanos patience);  // false: one is overdue
     void add_long_work(std::vector<std::string> names, std::future<Worker::Then> then,
                        bool is_overdue);
     void report_long_work();
-    void end_long_work(Wait wait);
+    void await_long_work(Nanos patience);
+    void end_long_work();
+    void take_hanging_tasks();
+    void leave_hanging_tasks();
     std::shared_ptr<FileCopy> copy_of(const std::string& name);
     Status update(const std::vector<std::string>& names, Queue queue, Instant until);
     Task update_task(const std::string& name, Queue queue, size_t open_files);
@@ -142,9 +156,10 @@ class Unpacker {
     // With `snapshot`, all the files get that state of the pack. Otherwise they get the newest one.
     void begin_long_update(std::vector<std::string> names,
                            std::shared_ptr<Pack> snapshot = nullptr);
-    Result<bool> update_at_length(FileCopy& copy, const std::shared_ptr<Pack>& snapshot,
-                                  std::shared_ptr<Pack>& newest, Nanos for_readers,
-                                  bool closes) const;
+    static Result<bool> update_at_length(const Context& context, FileCopy& copy,
+                                         const std::shared_ptr<Pack>& snapshot,
+                                         std::shared_ptr<Pack>& newest, Nanos for_readers,
+                                         bool closes);
     Status compare_step();
     void compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
                   bool pack_failed);
@@ -153,11 +168,12 @@ class Unpacker {
     void close_all();
     void close_idle();
 
-    const SqliteApi& api_;
-    const Layout layout_;
+    const std::shared_ptr<Context> context_;
+    const SqliteApi& api_ = context_->api;
+    const Layout& layout_ = context_->layout;
     Control& control_;
+    HangingTasks& hanging_;
     const size_t open_max_;
-    std::atomic<bool> interrupted_{false};
     Ledger ledger_;
     std::shared_ptr<Pack> pack_;  // null after an error
     std::optional<DirectoryWatch> watch_;

@@ -105,12 +105,13 @@ size_t Unpacker::free_threads() const {
     return kLongUpdatesMax - std::min(used, kLongUpdatesMax);
 }
 
+Nanos Unpacker::task_patience() const { return does_all() ? kHangPatience : kTaskPatience; }
+
 // The tasks that have not begun by `until` are dropped.
-bool Unpacker::run(std::vector<Task> tasks, Instant until) {
+bool Unpacker::run(std::vector<Task> tasks, Instant until, Nanos patience) {
     std::vector<Worker::Call> calls;
     for (Task& task : tasks) calls.push_back(std::move(task.call));
-    Worker::Outcome outcome =
-        worker_.run(std::move(calls), until, does_all() ? Nanos::max() : kTaskPatience);
+    Worker::Outcome outcome = worker_.run(std::move(calls), until, patience);
     for (const Worker::Then& then : outcome.ended) then();
     if (!outcome.overdue.valid()) return true;
     add_long_work(std::move(tasks[outcome.ended.size()].names), std::move(outcome.overdue), true);
@@ -128,16 +129,26 @@ void Unpacker::add_long_work(std::vector<std::string> names, std::future<Worker:
     long_work_.push_back({seen_, boot_now(), is_overdue, std::move(names), std::move(then)});
 }
 
-void Unpacker::end_long_work(Wait wait) {
-    // The status must name a file for which a stop or a promotion waits.
+// An overdue task has had some of that patience. The status must name a file for which a stop
+// waits.
+void Unpacker::await_long_work(Nanos patience) {
+    const Instant began = boot_now();
     for (const LongWork& work : long_work_) {
-        while (wait == Wait::yes && work.then.wait_for(1s) == std::future_status::timeout) {
+        const auto left = [&] {
+            return patience - (boot_now() - (work.is_overdue ? work.since : began));
+        };
+        while (left() > 0ns &&
+               work.then.wait_for(std::min<Nanos>(left(), 1s)) == std::future_status::timeout) {
             report_long_work();
             ledger_.publish(control_->group);
         }
     }
+    end_long_work();
+}
+
+void Unpacker::end_long_work() {
     long_work_.remove_if([&](LongWork& work) {
-        if (wait == Wait::no && is_running(work.then)) return false;
+        if (is_running(work.then)) return false;
         const Worker::Then then = work.then.get();
         if (work.is_named) ledger_.set_problem(work.names[0], ok_status());
         std::vector<std::string> touched;
@@ -160,11 +171,54 @@ void Unpacker::end_long_work(Wait wait) {
     report_long_work();
 }
 
+void Unpacker::take_hanging_tasks() {
+    for (HangingTask& task : std::exchange(hanging_, {})) {
+        if (!is_running(task.end)) continue;
+        add_long_work(std::move(task.names), std::move(task.end), true);
+        long_work_.back().since = task.since;
+        long_work_.back().is_taken_over = true;
+    }
+}
+
+// The result of a task would use this unpacker, so it is dropped. That closes the task's files,
+// which may hang, too. If the system gives no thread for that, this call waits.
+void Unpacker::leave_hanging_tasks() {
+    struct Remains {
+        std::shared_ptr<Context> context;  // is destroyed last
+        std::vector<std::shared_ptr<const FileCopy>> copies{};
+        std::future<Worker::Then> then{};
+    };
+    const auto leave = [this](std::vector<std::string> names, Instant since, Remains remains) {
+        for (const std::string& name : names) {
+            touch(name);
+            if (auto open = open_.extract(name))
+                remains.copies.push_back(std::move(open.mapped().copy));
+        }
+        auto end = run_in_background(
+            [all = std::make_unique<Remains>(std::move(remains))]() mutable -> Worker::Then {
+                if (all->then.valid()) all->then.wait();
+                all.reset();
+                return [] {};
+            });
+        if (end.valid()) hanging_.push_back({std::move(names), since, std::move(end)});
+    };
+    for (LongWork& work : std::exchange(long_work_, {})) {
+        if (work.is_taken_over)
+            hanging_.push_back({std::move(work.names), work.since, std::move(work.then)});
+        else
+            leave(work.names, work.since, {context_, {std::move(work.copy)}, std::move(work.then)});
+    }
+    std::vector<std::string> unclosed;  // their disks have too many overdue tasks
+    for (const auto& [name, open] : open_) unclosed.push_back(name);
+    if (!unclosed.empty()) leave(unclosed, boot_now(), {context_});
+}
+
 // Nothing tells a large update from one that hangs. So only an overdue task is a problem of the
-// whole node, which cannot stop or lead until that task ends.
+// whole node, which cannot stop until that task ends.
 void Unpacker::report_long_work() {
     Status of_node = lookups_.check(kWorkIsStalledAfter);
     for (LongWork& work : long_work_) {
+        if (!is_running(work.then)) continue;
         const Nanos age = boot_now() - work.since;
         work.is_named = age >= (work.is_overdue ? kHangIsProblemAfter : kWorkIsStalledAfter);
         if (!work.is_named) continue;
@@ -187,7 +241,7 @@ std::shared_ptr<FileCopy> Unpacker::copy_of(const std::string& name) {
     auto copy = open != open_.end() ? open->second.copy
                                     : std::make_shared<FileCopy>(
                                           api_, layout_, name, ledger_.get(name), is_doubted(name));
-    copy->interrupt_at(interrupted_);
+    copy->interrupt_at(context_->interrupted);
     if (const auto behind = behind_.find(name); behind != behind_.end())
         copy->recall(behind->second.old_changes);
     return copy;
@@ -199,7 +253,7 @@ Status Unpacker::update(const std::vector<std::string>& names, Queue queue, Inst
     for (const std::string& name : names)
         tasks.push_back(
             update_task(name, queue, open_.contains(name) ? open_.size() : ++open_at_most));
-    return renew_pack(!run(std::move(tasks), until));
+    return renew_pack(!run(std::move(tasks), until, task_patience()));
 }
 
 // `open_files` includes this one.
@@ -291,34 +345,36 @@ std::vector<std::string> Unpacker::batch_from(const std::string& name) {
 
 // Runs beside the rounds, so it needs its own connection to the pack. Without a `snapshot`, the
 // files of one task share `newest`. A connection that has failed may have lost its transaction.
-Result<bool> Unpacker::update_at_length(FileCopy& copy, const std::shared_ptr<Pack>& snapshot,
+Result<bool> Unpacker::update_at_length(const Context& context, FileCopy& copy,
+                                        const std::shared_ptr<Pack>& snapshot,
                                         std::shared_ptr<Pack>& newest, Nanos for_readers,
-                                        bool closes) const {
+                                        bool closes) {
     if (newest) newest->release_file();
     copy.write_back(UINT64_MAX);
-    if (interrupted_.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
+    if (context.interrupted.load() || copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
     Pack* pack = snapshot.get();
     if (pack == nullptr || pack->failed()) {
-        if (!newest || newest->failed()) newest = TANIST_TRY(Pack::open(api_, layout_.db));
+        if (!newest || newest->failed())
+            newest = TANIST_TRY(Pack::open(context.api, context.layout.db));
         pack = newest.get();
         TANIST_TRY(pack->begin_read());
         pack->keep_file(copy.name());
     }
-    pack->interrupt_at(interrupted_);
+    pack->interrupt_at(context.interrupted);
     return update_copy(copy, *pack, UINT64_MAX, closes);
 }
 
 void Unpacker::begin_long_update(std::vector<std::string> names, std::shared_ptr<Pack> snapshot) {
     std::vector<std::shared_ptr<FileCopy>> copies;
     for (const std::string& name : names) copies.push_back(copy_of(name));
-    auto then = run_in_background([this, names, copies, snapshot = std::move(snapshot),
-                                   for_readers = for_readers_,
+    auto then = run_in_background([this, &context = *context_, names, copies,
+                                   snapshot = std::move(snapshot), for_readers = for_readers_,
                                    closes = open_.size() > open_max_]() -> Worker::Then {
         std::vector<Result<bool>> done;
         std::shared_ptr<Pack> newest;
         const Instant end = boot_now() + kUnpackLongest;
         for (const auto& copy : copies) {
-            done.push_back(update_at_length(*copy, snapshot, newest, for_readers, closes));
+            done.push_back(update_at_length(context, *copy, snapshot, newest, for_readers, closes));
             // A new database may need one of these names.
             if (!snapshot && boot_now() >= end) break;
         }
@@ -358,7 +414,7 @@ Status Unpacker::compare_step() {
         };
     };
     compares_ = true;
-    return renew_pack(!run({{{name}, compare}}, {}));
+    return renew_pack(!run({{{name}, compare}}, {}, task_patience()));
 }
 
 void Unpacker::compared(const std::string& name, uint32_t pages, const Result<bool>& is_equal,
@@ -400,16 +456,16 @@ Status Unpacker::rename(const Pack::Change& change, const std::string& last_name
     if (packed->life != copy->known().life &&
         !TANIST_TRY(pack_->changed_since(*packed, copy->known().tag)))
         return ok_status();
-    const auto move = [this, change, copy]() -> Worker::Then {
+    const auto move = [this, &layout = layout_, change, copy]() -> Worker::Then {
         copy->close();
-        return [this, change, copy, moved = rename_at_rest(layout_, change, copy->known())] {
+        return [this, change, copy, moved = rename_at_rest(layout, change, copy->known())] {
             forget(change.old_name, *copy);
             if (!moved) return;
             ledger_.set(change.name, *moved);
             ledger_.set(change.old_name, {});
         };
     };
-    run({{{change.old_name, change.name}, move}}, {});
+    run({{{change.old_name, change.name}, move}}, {}, task_patience());
     return ok_status();
 }
 
@@ -418,11 +474,23 @@ void Unpacker::forget(const std::string& name, const FileCopy& closed) {
     open_.erase(name);
 }
 
+// Afterwards this unpacker has no task and no open file.
 void Unpacker::close_all() {
-    for (const auto& [name, open] : std::exchange(open_, {})) {
-        open.copy->close();
-        ledger_.set(name, open.copy->known());
+    const bool may_leave = context_->interrupted.load();
+    const Nanos patience = may_leave ? kHangPatience : Nanos::max();
+    await_long_work(patience);
+    for (bool is_done = false; !is_done;) {
+        std::vector<Task> tasks;
+        for (const auto& [name, open] : open_) {
+            if (!may_begin(name)) continue;
+            tasks.push_back({{name}, [this, name = name, copy = open.copy]() -> Worker::Then {
+                                 copy->close();
+                                 return [this, name, copy] { forget(name, *copy); };
+                             }});
+        }
+        is_done = run(std::move(tasks), {INT64_MAX}, patience);
     }
+    may_leave ? leave_hanging_tasks() : hanging_.clear();
 }
 
 void Unpacker::close_idle() {
@@ -444,7 +512,7 @@ void Unpacker::close_idle() {
         if (tasks.size() == kTasksAtOnce) break;
     }
     const bool has_more = !tasks.empty();
-    run(std::move(tasks), now + kChoreLongest);
+    run(std::move(tasks), now + kChoreLongest, task_patience());
     close_due_ = boot_now() + (has_more ? kChoreLongest : 1s);
 }
 

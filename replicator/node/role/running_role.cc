@@ -105,7 +105,8 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     start.elected = votes || file_.superseded_by.value != 0;
     start.holds_epoch = holds_epoch || !start.elected;
     start.furthest = furthest;
-    start.log = std::move(finished_log_);
+    start.log = std::move(finished_.log);
+    start.hanging_tasks = std::exchange(finished_.hanging_tasks, {});
     auto started = TANIST_TRY(Engine::start(site_.api, std::move(start)));
     // The engine begins a new epoch after a reboot.
     const Result<NodeFile> now = read_node_file(site_.layout.node());
@@ -130,7 +131,7 @@ Status RunningRole::start_replica() {
     site_.control->order.store({});
     site_.control->rule_of_file.store(commit_settings_hash(site_.settings));
     site_.control->rule_follows_files.store(false);
-    finished_log_.reset();
+    finished_ = {};
     ReplicaOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
@@ -166,7 +167,7 @@ RunningRole::Running RunningRole::replace(Running next) {
 
 Result<std::unique_ptr<SqliteHandle>> RunningRole::finish_replica() {
     const Running old = replace({});
-    finished_log_ = TANIST_TRY(old.replica->finish());
+    finished_ = TANIST_TRY(old.replica->finish());
     auto database = SqliteHandle::open(site_.api, site_.layout.db,
                                        {.checkpoints_at_close = false, .parses_schema = false});
     return database ? std::move(*database) : nullptr;  // it only saves time

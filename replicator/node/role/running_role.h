@@ -110,8 +110,8 @@ class RunningRole {
     const Site& site_;
     HookRunner& hooks_;
     StockConnections stock_connections_;
-    Patterns late_patterns_;  // `tanist init` has added them after another node took over
-    std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
+    Patterns late_patterns_;      // `tanist init` has added them after another node took over
+    Replica::Finished finished_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<int64_t> candidate_from_ns_{0};
     std::atomic<bool> campaigns_last_{false};
