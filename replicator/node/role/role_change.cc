@@ -13,7 +13,6 @@
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/peer/start_checks.h"
 #include "replicator/shm/rules_in_force.h"
-#include "replicator/shm/waited.h"
 #include "replicator/status/advice.h"
 
 namespace tanist {
@@ -542,13 +541,7 @@ Status RoleChange::open_as_primary(const Opening& opening) {
     next.boot = to_string(boot_id_of(site_.layout.directory));
     TANIST_TRY(role_.write(next));
     TANIST_TRY(hold.set_writable(true));
-    const bool have_commits_waited =
-        site_.settings.commit.rule.waits() || site_.control->needed_at_primary.load() != 0;
-    TANIST_TRY(role_.start_engine(true, true));
-    // The WAL may have commits that this node has confirmed. After a failure, the first commit that
-    // waits makes the file.
-    if (have_commits_waited && !site_.layout.is_group() && !path_exists(site_.layout.waited()))
-        static_cast<void>(make_waited(site_.layout, site_.control));
+    TANIST_TRY(start_promoted_engine(true, true));
     TANIST_TRY(open_gate(std::move(hold)));
     note(NoteLevel::warning, "promoted: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(next.epoch.value)}});

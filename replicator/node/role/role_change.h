@@ -90,6 +90,7 @@ class RoleChange {
     void forget_unwritten_fence();
     Status finish_opening();
     void continue_opening();
+    Status start_promoted_engine(bool database_is_at_log_end, bool holds_epoch);
     Status open_gate(std::optional<WriteHold> hold);
     Status nothing_higher_is_kept(Epoch next);
     Status open_as_primary(const Opening& opening);

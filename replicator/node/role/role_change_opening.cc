@@ -4,6 +4,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/find_newer_epoch.h"
+#include "replicator/shm/waited.h"
 
 namespace tanist {
 namespace {
@@ -62,6 +63,20 @@ Result<WriteHold> RoleChange::hold_to_open(const Opening& opening, Nanos patienc
     return hold;
 }
 
+// The WAL may have commits that this node has confirmed, so its removal must not go unnoticed.
+Status RoleChange::start_promoted_engine(bool database_is_at_log_end, bool holds_epoch) {
+    const bool have_commits_waited =
+        site_.settings.commit.rule.waits() || site_.control->needed_at_primary.load() != 0;
+    TANIST_TRY(role_.start_engine(database_is_at_log_end, holds_epoch));
+    if (!have_commits_waited || site_.layout.is_group() || path_exists(site_.layout.waited()))
+        return ok_status();
+    if (const Status made = make_waited(site_.layout, site_.control); !made) {
+        note(NoteLevel::warning, "until a commit waits, a removal of the WAL may go unnoticed",
+             {{"reason", made.error().message}});
+    }
+    return ok_status();
+}
+
 // The endpoint is only a hint for people and programs, so writers do not wait for its syncs.
 Status RoleChange::open_gate(std::optional<WriteHold> hold) {
     NodeFile next = role_.file();
@@ -108,9 +123,9 @@ Status RoleChange::finish_opening() {
     }
     const bool untouched = role_.was_cut_short() && TANIST_TRY(hold->is_marked());
     TANIST_TRY(hold->set_writable(true));
-    if (untouched) TANIST_TRY(role_.start_engine(true, false));
+    if (untouched) TANIST_TRY(start_promoted_engine(true, false));
     hold.reset();
-    if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
+    if (!role_.engine()) TANIST_TRY(start_promoted_engine(false, false));
     return open_gate(std::nullopt);
 }
 
