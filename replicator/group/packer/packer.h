@@ -99,6 +99,7 @@ class Packer {
     struct Work {
         Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
         bool is_awaited() const { return !covered.empty() || !asked.empty(); }
+        bool fails_with_changes() const { return pending_since.ns != 0 && failing_since.ns != 0; }
         Queue queue() const {
             if (job) return Queue::long_job;
             if (is_awaited()) return Queue::awaited;

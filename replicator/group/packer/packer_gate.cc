@@ -53,8 +53,7 @@ Status Packer::flush(Nanos patience) {
     }
     TANIST_TRY(may_scan);
     for (const auto& [name, work] : work_) {
-        if (work.pending_since.ns != 0 && work.failing_since.ns != 0 && !behind_.contains(name))
-            return work.failure;
+        if (work.fails_with_changes() && !behind_.contains(name)) return work.failure;
     }
     return ok_status();
 }
@@ -191,11 +190,12 @@ Status Packer::close_gate(Nanos patience) {
     if (Status packed = flush(patience); !packed && packed.error().code == Errc::busy)
         return packed;
     const auto lock = enter();
-    if (gate_ != Gate::closed) TANIST_TRY(refuse_unpacked_commits());
-    for (const auto& [name, work] : work_) {
-        const bool is_unpacked = work.pending_since.ns != 0 && work.failing_since.ns != 0;
-        if (gate_ != Gate::closed && is_unpacked && !is_excused(name, work))
-            return Error{Errc::busy, work.failure.message};
+    if (gate_ != Gate::closed) {
+        TANIST_TRY(refuse_unpacked_commits());
+        for (const auto& [name, work] : work_) {
+            if (work.fails_with_changes() && !is_excused(name, work))
+                return Error{Errc::busy, work.failure.message};
+        }
     }
     gate_ = Gate::closed;
     clear_work();
