@@ -91,3 +91,10 @@ def an_early_readers_empty_file_on_overlayfs_prevents_no_start(lab):
     lab.mount('b', '-t', 'overlay', '-o', 'lowerdir=image,upperdir=upper,workdir=work', 'overlay')
     with stock('b/x.db'):
         lab.cluster(), shows('b/x.db', 1)
+
+
+@case
+def a_primary_without_a_commit_saves_nothing_after_a_kill(lab):
+    create('a/x.db', 1), create('a/y.db', 1), lab.cluster(), lab.fail_over(), insert(lab.connect('b/x.db'), 2)
+    lab.start('a'), shows('a/x.db', 1, 2)
+    assert not lab.saved('a')
