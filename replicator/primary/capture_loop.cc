@@ -389,12 +389,7 @@ bool CaptureLoop::poll() {
         // sqlite3_rsync restores a file by a commit, with all bytes of page 1.
         const bool got_mark = progress->found_mark && !options_.layout.is_group() &&
                               static_cast<Role>(control_->role.load()) == Role::primary;
-        if (progress->found_gap || got_mark) {
-            if (Status fitted = fit_mark_to_role(api_, options_.layout, control_); !fitted) {
-                note(NoteLevel::warning, "the read-only mark may be wrong; see: tanist doctor",
-                     {{"reason", fitted.error().message}});
-            }
-        }
+        if (progress->found_gap || got_mark) fit_mark();
     } else {
         problem = progress.error().message;
     }
@@ -408,6 +403,18 @@ bool CaptureLoop::poll() {
     captured = capturer_->captured() != before || capturer_->committed() != committed;
     publish_problem(problem);
     return captured;
+}
+
+// A program's transaction may outlast kMarkPatience, so maintain() repeats a failure.
+void CaptureLoop::fit_mark() {
+    const Status fitted = fit_mark_to_role(api_, options_.layout, control_);
+    const bool was_owed = std::exchange(owes_mark_, !fitted);
+    if (owes_mark_ == was_owed) return;
+    if (static_cast<Role>(control_->role.load()) == Role::fenced && !options_.layout.is_group())
+        control_->fence_lacks_mark.store(owes_mark_);
+    if (fitted) return;
+    note(NoteLevel::warning, "the read-only mark may be wrong; the daemon tries again",
+         {{"reason", fitted.error().message}});
 }
 
 void CaptureLoop::publish_problem(const std::string& sentence) {
@@ -524,6 +531,7 @@ void CaptureLoop::maintain() {
         detach();
     }
     if (capturer_ && has_connections()) capturer_->check_file(true);
+    if (capturer_ && owes_mark_) fit_mark();
     SharedLock::close_deleted();
     notify_archive();
     wal_floor_.saw(control_.captured());

@@ -154,6 +154,7 @@ class CaptureLoop {
     void leave_moved_file();
     void publish_problem(const std::string& sentence);
     bool poll();
+    void fit_mark();
     void adapt_poll_interval(uint64_t commits);
     bool poll_and_notify();
     void mark_epoch();
@@ -199,6 +200,7 @@ class CaptureLoop {
     SharedLock moved_lock_;               // on the file that was there before
     bool index_may_be_of_former_file_ = false;
     bool is_unused_since_attach_ = false;
+    bool owes_mark_ = false;    // the last fit_mark() has failed
     SharedLock attached_lock_;  // see lock_while_attached()
     File wal_;                  // the captured WAL; open, so that its inode is not reused
     FileStat left_stat_;        // the database file as the engine left it

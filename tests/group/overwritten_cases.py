@@ -300,3 +300,13 @@ def a_restore_that_was_seen_keeps_the_former_state_after_a_restart(lab):
     shutil.copyfile('old', 'a/x.db'), eventually(lambda: lab.databases('a')['problems'])
     lab.stop('a'), os.remove('a/fill'), lab.start('a'), shows('b/x.db', 1)
     assert removed('b') == [[1, 2]]
+
+
+@case
+def a_file_that_is_restored_behind_a_fence_gets_its_mark_after_a_long_transaction(lab):
+    create(A, 1), shutil.copy(A, 'backup'), set_up(lab), lab.must('fence', A), eventually(lambda: not os.path.exists(A + '-wal'))
+    with lab.hanging_thread('a', 'capture'):
+        os.rename('backup', A), (db := stock(A).thing).execute('BEGIN IMMEDIATE')
+    eventually(lambda: lab.must('status', A).get('fence_lacks_mark')), db.close()
+    eventually(lambda: not lab.must('status', A).get('fence_lacks_mark'))
+    assert is_read_only(A)
