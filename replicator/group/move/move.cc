@@ -13,6 +13,7 @@
 #include "replicator/shm/bypass.h"
 #include "replicator/sqlite/btree/failing_views.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
 namespace {
@@ -318,25 +319,38 @@ Status Move::fill_and_lock(const std::string& path) {
     return target->lock(kLockWrite, 1, true);
 }
 
+// If both files may stay, their line stays in the status. A needless line only costs another run.
 Error Move::abandon(const Error& why) {
     view.release();
     view.unpin();
-    const Status is_ours = to.check_file();
-    if (is_ours && !from.check_file())
+    const auto is_gone = [](const Status& file) {
+        return !file && file.error().code == Errc::refused;
+    };
+    const Status is_ours = to.check_file(), old_file = from.check_file();
+    if (is_ours && is_gone(old_file)) {
+        static_cast<void>(record(false));
         return Error(why).in(from.path + " is gone, so its copy " + to.path + " stays");
+    }
     Error error = Error(why).in("nothing was moved");
-    if (!is_ours && is_ours.error().code == Errc::refused) return error;
     to.cancelled = nullptr;
-    if (!is_ours || !remove_target() || !to.check_group())
+    if (!is_gone(is_ours) && !(is_ours && old_file && remove_target())) {
+        error.message += "; the copy " + to.path +
+                         " stays, so let no program use it; for advice, run this again";
+        return error;
+    }
+    if (is_ours && !to.check_group())
         error.message += "; if a node of the new group keeps " + to.file.name + ", remove it there";
+    static_cast<void>(record(false));
     return error;
 }
 
 // A program may wait for our lock, so the WAL gets the mark. A program may also have opened the
 // file without reading it. That one will use the WAL of the next file with this name, so the
-// deleted file must be empty and marked, too.
+// deleted file must be empty and marked, too. A program that has read the file sees only the mark
+// in the WAL. Without that mark, it would commit to a deleted file.
 Status Move::remove_target() {
     const Status marked = commit_moved(*target, first_page, from.first->identity(), {});
+    if (!marked && TANIST_TRY(SharedLock::open(to.path)).others()) return marked;
     for (int tries = 0; marked && tries < kMoveRoundsMax; ++tries, pause_for(kQuickRound)) {
         const auto written = target->checkpoint_passive();
         if (written && written->backfilled == written->wal_frames) break;
@@ -470,11 +484,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     if (!is_done) return move.unless_interrupted(is_done.error());
     if (*is_done) return move.complete({});
     TANIST_TRY(move.create());
-    if (const Status ready = move.catch_up_and_hold(); !ready) {
-        const Error error = move.abandon(ready.error());
-        static_cast<void>(move.record(false));  // a line that stays only costs another run
-        return error;
-    }
+    if (const Status ready = move.catch_up_and_hold(); !ready) return move.abandon(ready.error());
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
     record_write_begin(move.from.control, move.from.first->inode);  // or it counts as a bypass
