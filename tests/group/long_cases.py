@@ -202,3 +202,11 @@ def many_new_files_use_up_no_max_lag_of_other_databases(lab):
     for number in range(60):
         create(f'{number}.new'), run(f'{number}.new', 'INSERT INTO ballast VALUES(randomblob(500000))')
     uses_up_no_max_lag(lab, lambda: [os.rename(f'{number}.new', f'a/{number}.db') for number in range(60)])
+
+
+@case
+def a_new_database_that_is_closed_twice_uses_up_no_max_lag_of_others(lab):
+    def load():
+        for sql in 'CREATE TABLE z AS SELECT randomblob(30000000)', 'CREATE TABLE y(v)':
+            (db := lab.connect(A)).execute(sql), db.close()
+    uses_up_no_max_lag(lab, load)

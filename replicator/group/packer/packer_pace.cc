@@ -51,7 +51,7 @@ void Packer::pace_long_steps() {
         if (!work.job) return false;
         // That program waits only for the packer.
         if (!waits && !is_bounded && work.is_awaited()) return true;
-        return work.broken_reads > 0 && (!work.job->is_new() || work.releases);
+        return work.broken_reads > 0 && (!work.job->is_new() || (work.releases && !is_bounded));
     };
     if ((!waits && !is_bounded && !has_recent_commits()) || std::ranges::any_of(active_, is_urgent))
         long_steps_.hurry(now);
