@@ -98,3 +98,11 @@ def a_primary_without_a_commit_saves_nothing_after_a_kill(lab):
     create('a/x.db', 1), create('a/y.db', 1), lab.cluster(), lab.fail_over(), insert(lab.connect('b/x.db'), 2)
     lab.start('a'), shows('a/x.db', 1, 2)
     assert not lab.saved('a')
+
+
+@case
+def the_advice_for_a_moved_group_works_after_a_plain_init(lab):
+    create('a/x.db', 1), lab.cluster(), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'n']), shutil.rmtree('a')
+    assert f'remove {lab.folder}/n/.group-tanist, ' in (done := lab.must('init', 'n'))['warnings'][-1]
+    shutil.rmtree('n/.group-tanist'), os.rename(done['set_aside'], 'n/.group-tanist'), lab.must('init', '--keep', 'n')
+    lab.start('n'), insert(lab.connect('n/x.db'), 2), shows('b/x.db', 1, 2)

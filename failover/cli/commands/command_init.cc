@@ -22,9 +22,14 @@ constexpr Nanos kUnmarkPatience = std::chrono::seconds(5);
 constexpr const char* kMoveCostsSync =
     "each replica will need a sync; that ends a delay, and a held replica confirms nothing until "
     "its release";
-constexpr const char* kCopyIsNewCluster =
-    "this is a new cluster without the replicas, the settings and the archive of that directory; "
-    "if it was moved here, put it back and run: tanist init --keep";
+
+std::string describe_new_cluster(const Layout& layout, const std::string& set_aside) {
+    return "this is a new cluster without the replicas, the settings and the archive of that "
+           "directory; "
+           "if it was moved here, remove " +
+           layout.directory + ", give that name to " + set_aside +
+           ", and run: tanist init --keep " + layout.argument();
+}
 
 // Call after the set-up: one such file must not keep the others from being replicated.
 Status refuse_foreign_writers_in(const Layout& group) {
@@ -201,7 +206,8 @@ Exit run_init(const Options& options) {
     std::vector<std::string> warnings = find_warnings(layout);
     if (is_kept && !TANIST_TRY(read_other_members(layout)).empty())
         warnings.push_back(kMoveCostsSync);
-    if (!set_aside.empty() && !was_replica) warnings.push_back(kCopyIsNewCluster);
+    if (!set_aside.empty() && !was_replica)
+        warnings.push_back(describe_new_cluster(layout, set_aside));
     if (options.json) {
         print_json({{"database", layout.named()},
                     {"role", "primary"},
