@@ -73,8 +73,11 @@ Signature Identity::sign(ByteView message) const {
 }
 
 Result<NodeKey> load_or_create_identity(const std::string& path) {
-    Identity identity = TANIST_TRY(path_exists(path) ? Identity::load(path) : Identity::create());
-    if (!path_exists(path)) TANIST_TRY(identity.save(path));
+    if (path_exists(path)) return TANIST_TRY(Identity::load(path)).key();
+    // Layout::next_identity() belongs to the removed identity, and may have leaked with it.
+    TANIST_TRY(remove_path(path + ".next"));
+    const Identity identity = TANIST_TRY(Identity::create());
+    TANIST_TRY(identity.save(path));
     return identity.key();
 }
 

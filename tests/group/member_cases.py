@@ -380,3 +380,10 @@ def a_replica_that_has_outlived_all_members_that_it_knows_is_told_to_fetch_the_l
         lab.streams('d', 2), lab.must('members', 'remove', 'd', lab.endpoint(node)), lab.stop(node), shutil.rmtree(node), lab.start(node), lab.add('d', node)
     lab.start('c'), way_on(lab, 'c', 'either node was away'), eventually(lambda: 'give it a copy of' in str(lab.tanist('doctor', 'd')))
     lab.stop('c'), shutil.copy('d' + OWN + 'members', 'c' + OWN), lab.start('c'), lab.streams('d', 3)
+
+
+@case
+def a_new_identity_drops_the_next_key_of_the_leaked_one(lab):
+    keyed_cluster(lab, 'ab'), lab.stop('b'), lab.must('keys', 'rotate', 'a'), lab.stop('a')
+    os.remove('a/.group-tanist/members'), os.remove('a/.group-tanist/identity'), lab.start('a')
+    assert not lab.must('keys', 'show', 'a')['next_key']
