@@ -158,6 +158,20 @@ Status check_differences(const Layout& layout, const Control& control, const Mem
                    layout.verified());
 }
 
+Status check_may_lead(const Layout& layout, const MemberList& list, const Member& target) {
+    if (target.witness)
+        return refused(target.name + " is a witness and holds no data; name a replica");
+    if (list.may_lead(target.key)) return ok_status();
+    if (target.plain) {
+        return refused(target.name +
+                       " was added without a key, so the members with keys would not follow "
+                       "it; choose one of those");
+    }
+    return refused(target.name +
+                   "'s key may not lead this cluster; allow it: tanist members allow-lead " +
+                   layout.argument() + " " + target.name);
+}
+
 }  // namespace
 
 Status Handover::check_own_role() const {
@@ -292,16 +306,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
         return refused("this primary listens nowhere, so it could not follow " + target.name +
                        "; start its tanistd with --listen");
     }
-    if (!elections_.list().may_lead(target.key)) {
-        if (target.plain) {
-            return refused(target.name +
-                           " was added without a key, so the members with keys would not follow "
-                           "it; choose one of those");
-        }
-        return refused(target.name +
-                       "'s key may not lead this cluster; allow it: tanist members allow-lead " +
-                       site_.layout.argument() + " " + target.name);
-    }
+    TANIST_TRY(check_may_lead(site_.layout, elections_.list(), target));
     TANIST_TRY(check_successor(begun, target));
     if (!elections_.can_confirm_barrier())
         return refuse_for_absent(

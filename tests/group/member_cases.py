@@ -387,3 +387,9 @@ def a_new_identity_drops_the_next_key_of_the_leaked_one(lab):
     keyed_cluster(lab, 'ab'), lab.stop('b'), lab.must('keys', 'rotate', 'a'), lab.stop('a')
     os.remove('a/.group-tanist/members'), os.remove('a/.group-tanist/identity'), lab.start('a')
     assert not lab.must('keys', 'show', 'a')['next_key']
+
+
+@case
+def a_switchover_advises_no_right_for_a_witness(lab):
+    keyed_cluster(lab, 'abw', *AUTOMATIC)
+    assert 'is a witness' in lab.tanist('switchover', lab.leader(), '--to', 'w')['error']['message']

@@ -122,8 +122,9 @@ Result<std::string> rotate(const Layout& layout) {
         announces && next_identity && list->node_of(next_identity->key()) == nullptr;
     if (path_exists(layout.next_identity()) && !is_left_over) {
         return refused(
-            "a rotation is going on already: it ends when every member has answered; "
-            "bring them up, or remove those that are gone (tanist members remove)");
+            "a rotation is going on already: it ends when every member has answered, and no pause "
+            "lasts; "
+            "for what it awaits, see: tanist status");
     }
     Identity fresh = TANIST_TRY(is_left_over ? next_identity : Identity::create());
     if (!list->binds(present.key())) {
