@@ -58,8 +58,8 @@ Result<std::string> birth_of_wal(const std::string& db, uint64_t recorded) {
     return Error{Errc::io, "cannot identify " + db + "-wal, because statx fails"};
 }
 
-// The first connection builds the wal-index. Meanwhile a second one without a busy timeout gets
-// SQLITE_BUSY, so the engine comes second.
+// The first connection builds the wal-index. If the WAL is long, a second one without a busy
+// timeout gets SQLITE_BUSY meanwhile. So the engine comes second.
 void let_program_build_index(const std::string& db, const SharedLock& file) {
     for (const Instant give_up = boot_now() + kIndexPatience; file.others() && boot_now() < give_up;
          pause_for(50us)) {

@@ -18,6 +18,7 @@ namespace tanist {
 
 namespace {
 
+constexpr uint64_t kShortWalBytes = 4u << 20;
 // unixWrite and unixRead support only lengths below 128 KiB (os_unix.c masks with 0x1ffff).
 constexpr size_t kTransferBytesMax = 126976;
 constexpr uint64_t kRoomToCreate = 1u << 20;
@@ -113,6 +114,48 @@ void begin_write_back(File& file, const std::string& path) {
     file.begin_write_back();
 }
 
+// Its recovery takes milliseconds.
+bool has_short_wal(const std::string& path) {
+    const Result<FileStat> wal = stat_if_there(path + "-wal");
+    return wal && wal->bytes <= kShortWalBytes;
+}
+
+// While this exists, the connection builds a wal-index under the locks of a PoliteWriteLock, and
+// without RECOVER. That lock excludes nothing that WRITE allows. It only makes other connections
+// report SQLITE_BUSY, where they would otherwise retry for about 10 s.
+class PoliteRecovery : sqlite3_io_methods {
+  public:
+    explicit PoliteRecovery(sqlite3_file* file)
+        : sqlite3_io_methods(*file->pMethods), file_(file), real_(file->pMethods) {
+        xShmLock = lock;
+        file->pMethods = this;
+    }
+    ~PoliteRecovery() { file_->pMethods = real_; }
+
+  private:
+    static constexpr int kFirstRead = kLockRecover + 1;
+    static constexpr int kReads = SQLITE_SHM_NLOCK - kFirstRead;
+
+    static int lock(sqlite3_file* file, int first, int count, int flags) {
+        const auto& self = *static_cast<const PoliteRecovery*>(file->pMethods);
+        const auto real = self.real_->xShmLock;
+        if ((flags & SQLITE_SHM_EXCLUSIVE) == 0) return real(file, first, count, flags);
+        if (first >= kFirstRead && self.has_reads_) return SQLITE_OK;
+        if (first == kLockCheckpoint && self.has_reads_) count = 1;
+        if (first != kLockWrite) return real(file, first, count, flags);
+        const bool locks = (flags & SQLITE_SHM_LOCK) != 0;
+        if (locks) self.has_reads_ = real(file, kFirstRead, kReads, flags) == SQLITE_OK;
+        const int rc = real(file, first, count, flags);
+        if ((!locks || rc != SQLITE_OK) && std::exchange(self.has_reads_, false))
+            real(file, kFirstRead, kReads, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+        return rc;
+    }
+
+    sqlite3_file* const file_;
+    const sqlite3_io_methods* const real_;
+    mutable bool has_reads_ = false;  // false: a reader had a slot, so SQLite's own locks apply
+};
+
 }  // namespace
 
 // The I/O methods of one file with replaced xShmLock and xWrite. SQLite passes the file to every
@@ -182,7 +225,14 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
+    std::optional<PoliteRecovery> polite;
+    if (sqlite3_file* file = nullptr;
+        has_short_wal(path) &&
+        api.file_control(handle->db_, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK &&
+        file->pMethods != nullptr && file->pMethods->iVersion == 3)
+        polite.emplace(file);
     const Status entered = handle->enter_wal_mode(options);
+    polite.reset();
     if (is_protected) let_owner_write_wal(path);
     // A file may look damaged only through another file's WAL. A checkpoint would make that true.
     const bool looks_damaged = !entered && entered.error().code == Errc::corrupt;

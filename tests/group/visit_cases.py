@@ -122,3 +122,14 @@ def a_deep_verification_calls_no_database_damaged_that_is_deleted_meanwhile(lab)
         eventually(lambda: os.path.exists('hang.seen'))  # job.db is compared by now
     os.remove('a/job.db'), os.remove('hang')
     assert report.result()['files']['damaged'] == report.result()['files']['unchecked'] == {}
+
+
+@case
+def no_program_is_told_that_the_engine_recovers_a_short_wal(lab):
+    create(A, 1), set_up(lab)
+    for _ in range(60):  # each round has met that recovery with a chance of about 5 %
+        eventually(lambda: not os.path.exists(A + '-wal'))
+        for _ in range(8):
+            with contextlib.closing(sqlite3.connect(A, timeout=0)) as db:
+                assert failure(db, 'SELECT count(*) FROM t') != sqlite3.SQLITE_BUSY_RECOVERY
+                db.executescript('PRAGMA busy_timeout=9000; PRAGMA synchronous=OFF; INSERT INTO t VALUES(1)')

@@ -25,6 +25,7 @@ int watch_read_slots(sqlite3* db, const char* schema, int operation, void* out) 
     const int rc = sqlite3_file_control(db, schema, operation, out);
     if (operation != SQLITE_FCNTL_FILE_POINTER) return rc;
     sqlite3_file* file = *static_cast<sqlite3_file**>(out);
+    if (file->pMethods == &watched_methods) return rc;
     watched_methods = *std::exchange(file->pMethods, &watched_methods);
     real_shm_lock = watched_methods.xShmLock;
     watched_methods.xShmLock = [](sqlite3_file* of, int first, int count, int flags) {
