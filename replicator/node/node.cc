@@ -7,6 +7,7 @@
 #include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
+#include "replicator/config/state/alarm.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/group/directory.h"
 #include "replicator/group/whole_group.h"
@@ -263,6 +264,7 @@ void Node::repeat_failed_steps() {
     keep_replica_rule();
     note_service_settings();
     open_admin_socket();
+    show_step(Topic::alarm, "an alarm is not stored yet: ", write_owed_alarm(layout_));
     show_step(Topic::patterns,
               "a pattern of this node is not in force: ", role_.check_own_patterns());
 }

@@ -65,6 +65,7 @@ void ReplicaLoop::run() {
         if (!file_polls_.allows(polled)) continue;
         report_diverged();
         if (owes_endpoints_) record_primary();
+        if (owes_copies_) record_copies();
         shared_.refresh_differs();
         shared_.complete_hold();
     }
@@ -389,8 +390,13 @@ void ReplicaLoop::act(receiver_action::Report& action) {
 
 void ReplicaLoop::act(receiver_action::KeepCopy& action) {
     ByteWriter(copies_).u32(action.process);
-    if (const Status kept = replace_file(shared_.layout.copies(), copies_); !kept)
-        note(NoteLevel::warning, "a copy is not noted", {{"reason", kept.error().message}});
+    record_copies();
+}
+
+void ReplicaLoop::record_copies() {
+    const Status kept = replace_file(shared_.layout.copies(), copies_);
+    if (!std::exchange(owes_copies_, !kept) && !kept)
+        note(NoteLevel::warning, "a copy is not noted yet", {{"reason", kept.error().message}});
 }
 
 void ReplicaLoop::act(receiver_action::Alarm& action) {

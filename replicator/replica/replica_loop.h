@@ -55,6 +55,7 @@ class ReplicaLoop {
     void publish_view();
     void publish_stalls(bool is_whole, Instant now);
     void record_primary();
+    void record_copies();
     void keep_synced(Position synced);
     void report_diverged();
     void check_tail();
@@ -67,7 +68,8 @@ class ReplicaLoop {
     Link* link_ = nullptr;           // the host's
     PeerAuth* peer_auth_ = nullptr;  // the host's
     std::unique_ptr<Receiver> receiver_;
-    Bytes copies_;  // as in Layout::copies()
+    Bytes copies_;              // as in Layout::copies()
+    bool owes_copies_ = false;  // record_copies() has failed
     TailCheck tail_check_;
     receiver_action::BeginSyncLog begins_;  // sent once the tail is checked
     std::vector<StoreCommand> to_store_;    // from the event being handled

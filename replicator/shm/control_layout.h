@@ -283,6 +283,8 @@ enum class Topic : uint32_t {
     expiry = 41,          // a retention can read the files that it must keep
     hold = 42,            // Layout::hold() is written, or the hold is released
     config = 43,          // the file of --config has the settings of the start again
+    alarm = 44,           // Layout::alarm() is written
+    keep = 45,            // the archive has the longer `keep`
 };
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.

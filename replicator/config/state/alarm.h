@@ -11,6 +11,9 @@
 namespace tanist {
 
 void raise_alarm(const Layout& layout, const std::string& who, const std::string& sentence);
+// If raise_alarm() has failed in this process, as on a full disk, this writes that alarm. An error
+// contains its sentence. Any thread.
+Status write_owed_alarm(const Layout& layout);
 std::string read_alarm(const Layout& layout);  // "": none
 Status clear_alarm(const Layout& layout);
 
