@@ -188,6 +188,11 @@ void Archiver::run_log() {
     uint64_t gaps = control_->gaps.load();
     Nanos retry = kLogRetryFirst;
     for (Lock lock(mutex_); !stopping_;) {
+        if (boot_now() >= keep_due_) {
+            lock.unlock();
+            report_keep(repeat_keep());
+            lock.lock();
+        }
         if (std::exchange(resume_due_, false)) after_.reset();
         // Records after a GAP cannot be restored until a base follows. Capture counts a GAP before
         // it publishes the record.
@@ -281,6 +286,26 @@ void Archiver::take_keep(const Origin& origin) {
          {{"database", options_.db}, {"keep", duration_text(origin.keep)}});
 }
 
+// Only a longer `keep` is written again, so a former primary cannot shorten that of its successor.
+Status Archiver::repeat_keep() {
+    log_history_ = log_history_.anew();
+    Origin origin = TANIST_TRY(log_history_.read_origin());
+    if (std::exchange(origin.keep, keep_) >= keep_.load()) return ok_status();
+    return log_history_.write_origin(origin);
+}
+
+// A store may refuse that write for good, so the pauses grow.
+void Archiver::report_keep(const Status& written) {
+    const std::string sentence =
+        written ? ""
+                : "the next primary may not learn this node's keep; give it the same: " +
+                      written.error().message;
+    if (!written && keep_pause_ == 0ns) note(NoteLevel::warning, sentence);
+    control_.set_notice(Topic::keep, sentence);
+    keep_pause_ = written ? 0ns : std::clamp<Nanos>(2 * keep_pause_, 1s, 10min);
+    keep_due_ = written ? Instant{INT64_MAX} : boot_now() + keep_pause_;
+}
+
 // A lost origin is written again with the time of the oldest base, so that histories keep their
 // order.
 Status Archiver::ensure_origin(const Catalog& catalog) {
@@ -293,12 +318,11 @@ Status Archiver::ensure_origin(const Catalog& catalog) {
         !catalog.logs.empty() && catalog.tip()->last.position.epoch > Epoch(control_->epoch.load());
     if (origin && is_superseded) return ok_status();
     if (origin && origin->database == db) {
-        if (std::exchange(origin->keep, keep_) == keep_.load()) return ok_status();
+        const auto before = std::exchange(origin->keep, keep_);
         // A store that is full, or that replaces nothing, must not stop archiving and retention.
-        if (const Status written = log_history_.write_origin(*origin); !written)
-            note(NoteLevel::warning,
-                 "the next primary may not learn this node's keep; give it the same",
-                 {{"reason", written.error().message}});
+        const Status written =
+            before == keep_.load() ? ok_status() : log_history_.write_origin(*origin);
+        if (before <= keep_.load()) report_keep(written);
         return ok_status();
     }
     const UtcTime began =

@@ -69,6 +69,8 @@ class Archiver {
     Status archive_log();
     static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
     static bool is_denied(const Result<bool>& read);
+    Status repeat_keep();
+    void report_keep(const Status& written);
     Status ensure_origin(const Catalog& catalog);
     void take_keep(const Origin& origin);
     Status resume(LogReader& reader);
@@ -112,8 +114,10 @@ class Archiver {
     std::optional<Position> after_;  // the next file begins here; nothing: ask the archive
     uint64_t sequence_ = 0;          // of the last file
     BadBlocks bad_logs_;
-    bool branches_ = false;  // the next file branches off before the archive's end
-    Lsn skipped_;            // the end of the last gap that was reported
+    bool branches_ = false;        // the next file branches off before the archive's end
+    Lsn skipped_;                  // the end of the last gap that was reported
+    Instant keep_due_{INT64_MAX};  // of repeat_keep()
+    Nanos keep_pause_{0};
     // Base thread only.
     BaseSchedule schedule_;
     RetentionClock clock_;

@@ -16,3 +16,13 @@ def a_copied_primary_is_noted_when_the_replica_has_room_again(lab):
     with full_disk('b'):
         start(lab, 'c'), eventually(lambda: 'two programs' in lab.must('status', B)['notice'])
     eventually(lambda: 'two programs' in lab.must('status', B)['alarm'] and os.path.exists(B + '-tanist/copies'))
+
+
+@case
+def a_keep_that_met_a_full_archive_is_written_later(lab):
+    lab.small_disk('archive'), archive_cases.set_up(lab), lab.stop('a')
+    before = (origin := pathlib.Path(*glob.glob('archive/*/origin'))).read_bytes()
+    with full_disk('archive'):
+        archive_cases.start(lab, 'a', '--keep', '365d'), eventually(lambda: 'may not learn' in lab.must('status', A)['notice'])
+    eventually(lambda: not lab.must('status', A)['notice'])
+    assert origin.read_bytes() != before
