@@ -26,3 +26,11 @@ def a_keep_that_met_a_full_archive_is_written_later(lab):
         archive_cases.start(lab, 'a', '--keep', '365d'), eventually(lambda: 'may not learn' in lab.must('status', A)['notice'])
     eventually(lambda: not lab.must('status', A)['notice'])
     assert origin.read_bytes() != before
+
+
+@case
+def the_note_of_a_restore_is_written_when_there_is_room(lab):
+    lab.small_disk('a'), create(A, 1), shutil.copy(A, 'backup'), set_up(lab), lab.program(A, "PRAGMA tanist_ack='applied:1';" + TWO_WALS)
+    with full_disk('a'), open(A, 'r+b', 0) as file:
+        file.write(open('backup', 'rb').read()), eventually(lambda: 'is not recorded' in open('a.log').read())
+    eventually(lambda: any(CHANGED.read_bytes()))

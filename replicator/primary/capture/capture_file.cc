@@ -22,12 +22,6 @@ constexpr const char* kFileChanged = "another program has written the database f
 constexpr uint64_t kRecalledRecords = 16;
 constexpr Nanos kQuietBeforeRetry = 250ms;
 
-void report_unrecorded(const Status& kept) {
-    if (kept) return;
-    note(NoteLevel::error, "a change of the database file is not recorded; run: tanist verify",
-         {{"reason", kept.error().message}});
-}
-
 }  // namespace
 
 // Nothing: a writer is changing the wal-index.
@@ -253,13 +247,29 @@ FileChange Capturer::State::compare_file() {
 void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     file_change = change;
     restored_at = at;
-    change_is_synced = false;
-    Bytes bytes;
-    ByteWriter out(bytes);
-    for (const uint32_t word : {at.salt.salt1, at.salt.salt2, at.frames, at.backfilled})
-        out.u32(word);
-    Result<File> file = File::open(Layout(handle.path()).changed(), File::Mode::create);
-    report_unrecorded(file ? file->write_at(0, bytes) : file.error());
+    change_note = ChangeNote::unwritten;
+    store_change();
+}
+
+// Takes the note one step on. After a failure, each later check begins again with the write.
+void Capturer::State::store_change() {
+    const std::string path = Layout(handle.path()).changed();
+    const auto write = [&]() -> Status {
+        Bytes bytes;
+        ByteWriter out(bytes);
+        const WalExtent& at = restored_at;
+        for (const uint32_t word : {at.salt.salt1, at.salt.salt2, at.frames, at.backfilled})
+            out.u32(word);
+        return TANIST_TRY(File::open(path, File::Mode::create)).write_at(0, bytes);
+    };
+    const bool is_written = change_note == ChangeNote::written;
+    const Status done = is_written ? sync_file_and_name(path) : write();
+    change_note = !done        ? ChangeNote::unwritten
+                  : is_written ? ChangeNote::synced
+                               : ChangeNote::written;
+    if (done || !change_reports.allows(boot_now())) return;
+    note(NoteLevel::error, "a change of the database file is not recorded; run: tanist verify",
+         {{"reason", done.error().message}});
 }
 
 // A damaged note matches no WAL, so it causes a gap. One that cannot be read may tell of a restore.
@@ -328,9 +338,10 @@ FileChange Capturer::State::check_file(bool in_use) {
     // After a recovery or an unfinished checkpoint, compare_file() sees no write in place.
     if (const auto now = wal_extent(); now && !file_is_as_of(*now)) renew_sample(*now);
     if (found != FileChange::none) publish_file();
-    if (in_use && found != FileChange::restored && file_change != FileChange::none &&
-        !std::exchange(change_is_synced, true))
-        report_unrecorded(sync_file_and_name(Layout(handle.path()).changed()));
+    const bool is_due =
+        change_note == ChangeNote::unwritten ||
+        (change_note == ChangeNote::written && in_use && found != FileChange::restored);
+    if (is_due && file_change != FileChange::none) store_change();
     file_checked_at = end;
     file_checked_ns = checked_ns;
     const bool needs_gap =

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/log/clean_stop.h"
 #include "replicator/os/full_disk_pause.h"
 #include "replicator/primary/capture/capture_rule.h"
@@ -106,6 +107,7 @@ struct Capturer::State {
     Result<FileChange> compare_with_published(const WalExtent& wal);
     Result<FileChange> compare_with_retries(WalExtent& wal);
     void record_change(FileChange change, const WalExtent& at);
+    void store_change();
     Status resume_from_change();
     void forget_change();
     FileChange check_file(bool in_use);
@@ -253,7 +255,8 @@ struct Capturer::State {
     int64_t file_checked_ns = 0;               // the same, by the file system's clock
     FileChange file_change = FileChange::none;
     bool pages_have_mark = false;  // of the last write_pages(): page 1 is marked read-only
-    bool change_is_synced = true;
+    enum class ChangeNote { unwritten, written, synced } change_note = ChangeNote::synced;
+    RateLimit change_reports{60s};
     WalExtent restored_at;
     std::optional<WalSalt> gap_after_wal;  // `file_change` needs another gap when this WAL ends
     // The note of the clean stop, as long as nothing was written since.
