@@ -34,3 +34,11 @@ def the_note_of_a_restore_is_written_when_there_is_room(lab):
     with full_disk('a'), open(A, 'r+b', 0) as file:
         file.write(open('backup', 'rb').read()), eventually(lambda: 'is not recorded' in open('a.log').read())
     eventually(lambda: any(CHANGED.read_bytes()))
+
+
+@case
+def a_dropped_database_that_keeps_its_mark_is_named_with_a_remedy(lab):
+    create(A, 1), create('a/y.sqlite', 1), lab.cluster(), lab.must('fence', 'a'), lab.stop('a'), lab.must('init', 'a', '--drop', '--pattern', '*.sqlite')
+    with lab.write_lock(A):
+        lab.start('a'), lab.must('unfence', 'a'), eventually(lambda: 'x.db has left the group' in lab.must('status', 'a')['notice'])
+    eventually(lambda: lab.connect(A).close() or not is_read_only(A))

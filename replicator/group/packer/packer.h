@@ -294,6 +294,7 @@ class Packer {
     static Status look_for_drain(Work& work);
     static Result<bool> has_foreign_mark(FileView& view, const KnownFile& known);
     void report_unmarked(Error why);
+    void report_kept_mark(const std::string& name);
     Status set_mark(const std::string& name, FileView& view, bool marked, Pack* pack = nullptr);
 
     const SqliteApi& api_;

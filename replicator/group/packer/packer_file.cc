@@ -522,7 +522,7 @@ Status Packer::forget(const std::string& name, Work& work) {
             !set_mark(name, work.view, false)) {
             work.due = next_poll(work.absent_since);  // a reader may have it locked for a moment
             if (!draining_ && boot_now() - work.absent_since < kReportAfter) return ok_status();
-            note(NoteLevel::warning, "a dropped database stays read-only", {{"name", name}});
+            report_kept_mark(name);
         }
         TANIST_TRY(pack_->remove(name));
         untidy_.insert(packed->id);

@@ -5,6 +5,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/group/packer/packer.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {
@@ -245,6 +246,14 @@ void Packer::report_unmarked(Error why) {
     if (boot_now() - *unmarked_since_ < kReportAfter) return;
     if (why.code == Errc::busy) why.message += "; end the program that uses it: fuser names it";
     ledger_.set_problem(".", std::move(why).in("a database may lack its read-only mark"));
+}
+
+void Packer::report_kept_mark(const std::string& name) {
+    const std::string sentence = name +
+                                 " has left the group, and stays read-only; end its programs, and "
+                                 "open it once with tanist.so";
+    note(NoteLevel::warning, sentence);
+    control_.set_notice(Topic::event, sentence);
 }
 
 // If a WAL is lost, the fence's mark in that WAL is lost, too. The next mark would hide that loss
