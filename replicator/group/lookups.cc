@@ -7,12 +7,14 @@
 #include "replicator/group/threads/background.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
+#include "replicator/os/event.h"
 
 namespace tanist {
 namespace {
 
 constexpr Nanos kLookupPatience = 10ms;
 constexpr Nanos kProbeCountsFor = 2s;  // longer than the pause of a file that waits
+constexpr Nanos kDiskPatience = 1s;
 constexpr uint64_t kMarkBytesMax = 1u << 20;
 
 // Both functions only fill the cache. The caller repeats their calls, and meets the errors then.
@@ -131,6 +133,14 @@ bool Lookups::probe_disk(const std::string& name) {
               return [this, disk] { answered_[disk] = boot_now(); };
           }}});
     return has_answered();
+}
+
+bool Lookups::await_disk(const std::string& name) {
+    for (; !probe_disk(name); pause_for(1ms), collect()) {
+        const auto oldest = std::ranges::find(overdue_, disk_of(name), &Overdue::disk);
+        if (oldest == overdue_.end() || boot_now() - oldest->since >= kDiskPatience) return false;
+    }
+    return true;
 }
 
 std::optional<Instant> Lookups::overdue_since(const std::string& name) const {

@@ -52,6 +52,8 @@ class Lookups {
     // Call this before a write. False: the name is on another disk than the pack's, which may hang
     // or be frozen; ask again.
     bool probe_disk(const std::string& name);
+    // The same for a caller that cannot ask again. It waits until a lookup there has hung for 1 s.
+    bool await_disk(const std::string& name);
 
     // When the overdue lookup of this name began.
     std::optional<Instant> overdue_since(const std::string& name) const;

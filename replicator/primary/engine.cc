@@ -331,7 +331,7 @@ Status Engine::State::start_packer(const SqliteApi& api) {
     packer = std::make_unique<Packer>(
         api, layout, std::move(patterns), options.configured_patterns, control,
         [this](bool is_awaited) { return capture->capture_now(is_awaited); },
-        std::move(options.hanging_tasks));
+        *options.hanging_tasks);
     if (node.role == Role::primary) return packer->start(Packer::Gate::open);
     // A fence may have been interrupted. A node that ships no more has no replica to pack for.
     const bool has_ended = node.behind || node.superseded_by.value != 0 ||

@@ -49,7 +49,7 @@ struct EngineOptions {
     bool holds_epoch = true;
     Furthest furthest = {};              // if the host has asked
     std::shared_ptr<Log> log = nullptr;  // just promoted: still open from the replica
-    HangingTasks hanging_tasks = {};     // the same; see Packer
+    std::shared_ptr<HangingTasks> hanging_tasks = std::make_shared<HangingTasks>();
 };
 
 class Engine {

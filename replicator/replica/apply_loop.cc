@@ -121,7 +121,14 @@ Status ApplyLoop::open(std::string* sync_reason) {
 
 void ApplyLoop::open_files() {
     if (!shared_.layout.is_group() || unpacker_) return;
-    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control, hanging_);
+    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control,
+                                           *shared_.hanging_tasks);
+}
+
+// Afterwards no task has a connection to the pack.
+void ApplyLoop::close_files() {
+    unpacker_.reset();
+    shared_.hanging_tasks->clear();
 }
 
 int64_t ApplyLoop::intent_written_ns() const {
@@ -277,7 +284,7 @@ void ApplyLoop::end_turn() {
 void ApplyLoop::give_up_database(const std::string& happened) {
     const bool exists = path_exists(shared_.layout.db);
     // The applier's connections may have the former file open.
-    unpacker_.reset();
+    close_files();
     applier_.reset();
     if (!exists) follow_file({});
     if (Status anew = begin_anew(happened); !anew) {
@@ -440,7 +447,7 @@ void ApplyLoop::run() {
     end_sync();
     begin_turn();
     if (applier_ && shared_.promoted.load()) maintain_database(true);
-    if (unpacker_ && shared_.promoted.load()) unpacker_->interrupt();
+    if (unpacker_ && shared_.is_elected.load()) unpacker_->interrupt();
     apply_pause_ = {};  // no later try comes
     if (!has_lost_place_) apply_what_is_due();
     unpacker_.reset();

@@ -36,7 +36,6 @@ class ApplyLoop {
     // First applies what is durable and committed. Abandons a sync that is not installed. After an
     // installed sync, the sync's log replaces the log. Requires: the store thread has stopped.
     void stop();
-    HangingTasks take_hanging_tasks() { return std::move(hanging_); }  // after stop()
 
   private:
     void run();
@@ -83,6 +82,7 @@ class ApplyLoop {
     Result<std::string> why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
     void open_files();
+    void close_files();
     bool has_lost_place();
     void publish_applied(bool records_wait = false);
 
@@ -91,7 +91,6 @@ class ApplyLoop {
     std::unique_ptr<LogReader> reader_;
     IntentFile intent_;
     std::unique_ptr<Applier> applier_;
-    HangingTasks hanging_;                   // between two unpackers
     std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;

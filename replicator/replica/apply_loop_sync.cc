@@ -161,7 +161,7 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     if (const Status synced = applier_ ? applier_->make_durable() : ok_status(); !synced)
         return sync_failed(synced.error());
     if (intent_.fsync_failed()) {
-        unpacker_.reset();
+        close_files();
         applier_.reset();
     }
     syncing_ = true;
@@ -254,7 +254,7 @@ Result<std::string> ApplyLoop::copy_group() {
     if (unpacker_) unpacker_->interrupt();
     const bool had_unpacker = std::exchange(unpacker_, nullptr) != nullptr;
     const Status from_files =
-        save_other_files(shared_.api, shared_.layout, new_bytes, hanging_, saved);
+        save_other_files(shared_.api, shared_.layout, new_bytes, *shared_.hanging_tasks, saved);
     if (had_unpacker) open_files();
     if (saved.empty() && applier_) TANIST_TRY(from_pack);
     if (saved.empty()) return from_files ? Result<std::string>("") : from_files.error();
@@ -343,7 +343,7 @@ void ApplyLoop::try_install() {
     }
     const bool had_unpacker = unpacker_ != nullptr;
     // Long work may read the pack beside the applier's commit. Any other install needs it closed.
-    if (!applier_ || sink_->replaces()) unpacker_.reset();
+    if (!applier_ || sink_->replaces()) close_files();
     if (unpacker_) unpacker_->forget_history();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);
@@ -383,7 +383,7 @@ void ApplyLoop::install_failed(const Error& error, bool had_unpacker) {
     const Result<std::optional<Intent>> intent = intent_.read();
     shared_.installing.store(!intent || (*intent && (*intent)->syncing));
     if (shared_.installing.load())
-        unpacker_.reset();
+        close_files();
     else if (applier_ && had_unpacker)
         open_files();
     if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);

@@ -64,6 +64,7 @@ struct Replica::State {
           net(shared, store),
           apply(shared) {
         shared.host = options.host;
+        shared.hanging_tasks = options.hanging_tasks;
     }
 
     ReplicaShared shared;
@@ -234,7 +235,7 @@ Result<Lsn> Replica::hold(bool held) {
     return Lsn(shared.control->applied_lsn.load());
 }
 
-Result<Replica::Finished> Replica::finish() {
+Result<std::unique_ptr<Log>> Replica::finish() {
     ReplicaShared& shared = state_->shared;
     if (shared.held.load()) {
         return Error{Errc::refused, shared.layout.db +
@@ -246,6 +247,7 @@ Result<Replica::Finished> Replica::finish() {
         return Error{Errc::refused, shared.layout.db + " is empty: there is nothing to promote"};
     }
     state_->store.stop();
+    shared.is_elected.store(true);
     shared.promoted.store(true);
     state_->apply.stop();
     // A sync that is not installed ends here. The earlier log continues.
@@ -261,7 +263,7 @@ Result<Replica::Finished> Replica::finish() {
         return refused(shared.layout.db + " cannot be synced to its disk; check that disk");
     if (at == end) {
         drop_staged_pages(shared);
-        return Finished{std::move(shared.log), state_->apply.take_hanging_tasks()};
+        return std::move(shared.log);
     }
     if (shared.lost_sync.load()) return refused("the replica must start again first; repeat this");
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
@@ -280,6 +282,11 @@ void Replica::stop() {
     state_->shared.complete_hold();
     if (state_->shared.archiver) state_->shared.archiver->stop();
     state_->shared.control->engine_state.store(static_cast<uint32_t>(EngineState::none));
+}
+
+void Replica::stop_to_lead() {
+    state_->shared.is_elected.store(true);
+    stop();
 }
 
 failover::LogState Replica::log_state() const {

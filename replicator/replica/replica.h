@@ -26,6 +26,7 @@ struct ReplicaOptions {
     bool replace = false;      // overwrite a database that is not a replica
     bool keeps_role = false;   // this daemon's last role was a replica, too
     RoleHost* host = nullptr;  // lends its link and flock; must outlive the replica
+    std::shared_ptr<HangingTasks> hanging_tasks = std::make_shared<HangingTasks>();
 };
 
 // The steps for give_way(). A replica that only this machine can reach shares it with the
@@ -42,12 +43,8 @@ class Replica {
     ~Replica();
     // Stops after applying everything that was received, even if the primary did not report it as
     // committed. refused: the log does not lead the database to the log's end; nothing is lost.
-    // In a group, it does not wait for a task that hangs in one database.
-    struct Finished {
-        std::unique_ptr<Log> log;  // open
-        HangingTasks hanging_tasks;
-    };
-    Result<Finished> finish();
+    // Returns the open log. Includes stop_to_lead().
+    Result<std::unique_ptr<Log>> finish();
     // Stops applying, or goes on. Lasts until the opposite order, also across restarts. Returns the
     // last record that readers see. busy: a commit is still being applied; nothing follows it.
     Result<Lsn> hold(bool held);
@@ -64,6 +61,7 @@ class Replica {
     void probe_session();
     bool lost_sync() const;  // a sync of the log failed; it must be opened again; any thread
     void stop();             // applies what is logged, acknowledges, ends the session
+    void stop_to_lead();     // the same, but tasks that hang go to ReplicaOptions::hanging_tasks
 
   private:
     struct State;

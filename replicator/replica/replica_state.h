@@ -9,6 +9,7 @@
 #include "replicator/archive/archiver.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
+#include "replicator/group/threads/hanging_task.h"
 #include "replicator/log/log.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/mailbox.h"
@@ -47,6 +48,7 @@ struct ReplicaShared {
     Layout layout;
     Settings settings;
     RoleHost* host = nullptr;
+    std::shared_ptr<HangingTasks> hanging_tasks = std::make_shared<HangingTasks>();  // apply thread
     int gives_way = 0;  // nice steps for every thread; set before they start
     NodeFile node;
     NodeKey identity;
@@ -94,6 +96,7 @@ struct ReplicaShared {
     std::atomic<bool> unreadable{false};        // apply writes: the database has a bad block
     std::atomic<bool> damaged{false};           // apply writes: see ReplicaCondition::Data
     std::atomic<uint64_t> replay_lsn{0};  // apply writes: its cover while Applier::waits_for()
+    std::atomic<bool> is_elected{false};  // the stop waits for no task that hangs
     std::atomic<bool> promoted{false};    // apply the whole log, settled or not
     std::atomic<bool> differs{false};     // see status/differences.h
     void set_differs(bool found);

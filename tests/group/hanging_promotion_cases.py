@@ -16,7 +16,7 @@ def gets_its_commits(lab, *wanted, name='y.db'):
     assert values('b/' + name) == [*wanted, 9]
     eventually(lambda: not lab.problems('b').count('hangs') and not lab.databases('b')['problems'])
     lab.start('a'), shows('a/' + name, *wanted, 9), become_equal('b', 'a')
-    assert not lab.saved('b')
+    assert not lab.saved('b') and not removed('b')
 
 
 @case
@@ -94,3 +94,26 @@ def a_promotion_leaves_a_frozen_disk_behind(lab):
         lab.start('a'), insert(lab.waiting('b/x.db', 'applied:1'), 2)
     [insert(lab.connect(f'b/eu/{number}.db'), 2) for number in range(30)], become_equal('b', 'a')
     assert [values(f'b/eu/{number}.db') for number in range(30)] == [[1, 2]] * 10 + [[2]] * 20
+
+
+@case
+def an_election_that_ships_a_barrier_first_leaves_a_hanging_write_behind(lab):
+    create('a/y.db')
+    with lab.failing_disk(OWN_WRITES_HANG='hang', WRITES_HANG='slow'):
+        old, new = elect(lab, 'abw', 'durable:1')[:2]
+    eventually(lambda: time.time() - os.path.getctime(new + '/y.db') > 1.1)
+    os.symlink(new + '/y.db', 'hang'), insert(lab.waiting(old + '/y.db'), 1), eventually(lambda: os.path.exists('hang.seen'))
+    os.symlink(new + '/.group-wal', 'slow'), insert(lab.waiting(old + '/x.db'), 1), lab.kill(old)
+    eventually(lambda: lab.must('status', new)['failover']['phase'] == 'starting'), os.remove('slow'), lab.start(old)
+    assert lab.leader() == new
+    insert(lab.waiting(new + '/x.db'), 2), os.remove('hang'), insert(lab.waiting(new + '/y.db'), 2), shows(old + '/y.db', 1, 2)
+
+
+@case
+def slow_files_put_no_others_behind_at_a_promotion(lab):
+    [create(f'a/s{n}.db') for n in range(4)], [create(f'a/x{n}.db') for n in range(50)], lab.cluster(), lab.stop('b')
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow', WRITES_ARE_SLOW='slow'):
+        lab.start('b', '--apply-delay', '1h')
+    [lab.waiting(f'a/s{n}.db').execute('INSERT INTO ballast VALUES(randomblob(20000))') for n in range(4)]
+    os.symlink('b/s?.db*', 'slow'), lab.fail_over(), eventually(lambda: not os.path.exists('b/.group-tanist/follows'))
+    assert not os.path.exists(behind := 'b/.group-tanist/behind') or 'x' not in open(behind).read()

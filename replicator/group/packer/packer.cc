@@ -46,13 +46,13 @@ Status check_configured(const Patterns& patterns, const Patterns& configured) {
 }  // namespace
 
 Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-               const Patterns& configured, Control& control, Capture capture, HangingTasks hanging)
+               const Patterns& configured, Control& control, Capture capture, HangingTasks& hanging)
     : api_(api),
       layout_(layout),
       control_(control),
       capture_(std::move(capture)),
       has_configured_patterns_(check_configured(patterns, configured)),
-      hanging_(std::move(hanging)),
+      hanging_(hanging),
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     comparison_.resume(ledger_.names());
@@ -155,7 +155,7 @@ void Packer::run() {
         } else if (!draining_) {
             if (boot_now() >= stamps_due_) {
                 compare_stamps();
-                hanging_.remove_if([](const HangingTask& task) { return !is_running(task.end); });
+                drop_ended_tasks();
                 if (!overdue_comparison_.valid()) comparison_.take_requests();
                 if (pack_) pack_->write_back_when_due(control_);
                 ledger_.set_problem(".files", restore_own_files());
@@ -239,7 +239,8 @@ void Packer::take_changes() {
     const bool is_behind_fence = !changes.empty() && is_fenced_by_operator();
     for (DirectoryWatch::Change& change : changes) {
         Work& work = touch(change.name);
-        if (change.bypasses_sqlite) record_bypass(change, work, own_writes);
+        if (change.bypasses_sqlite && !has_had_task(change.name))
+            record_bypass(change, work, own_writes);
         if (is_behind_fence) record_behind_fence(change);
         if (work.reported_since.ns == 0) work.reported_since = work.changed_at;
         if (change.is_of_name) {

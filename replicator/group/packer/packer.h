@@ -35,11 +35,11 @@ class Packer {
     // log does not have all.
     using Capture = std::function<std::optional<Lsn>(bool is_awaited)>;
 
-    // `control` must outlive this object. If one of the `configured` patterns is not among
-    // `patterns`, the status shows a problem. If `patterns` has more, the status shows a notice.
-    // `hanging`: from the replica, at a promotion. The destructor waits for those tasks.
+    // `control` and `hanging` must outlive this object. If one of the `configured` patterns is not
+    // among `patterns`, the status shows a problem. If `patterns` has more, the status shows a
+    // notice.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-           const Patterns& configured, Control& control, Capture capture, HangingTasks hanging);
+           const Patterns& configured, Control& control, Capture capture, HangingTasks& hanging);
     ~Packer();
 
     // A fence takes three steps, so that the commits from before it reach the replicas.
@@ -275,6 +275,8 @@ class Packer {
     void retry(const std::string& name, Work& work, const Error& error);
     // packer_disks.cc
     bool begin_step(const std::string& name, Work& work);
+    bool has_had_task(const std::string& name) const;
+    void drop_ended_tasks();
     std::optional<Instant> hangs_since(const std::string& name) const;
     std::optional<Instant> probe(const std::string& name, const Work& work);
     std::optional<Instant> prefetch(const std::string& name, const Work& work);
@@ -311,7 +313,7 @@ class Packer {
 
     std::mutex mutex_;          // guards the rest
     std::vector<File> places_;  // see check_place()
-    HangingTasks hanging_;      // their files are in `behind_`
+    HangingTasks& hanging_;     // their files are in `behind_`
     DirectoryWatch watch_;
     WakePipe requests_;
     Ledger ledger_;

@@ -41,7 +41,22 @@ bool Packer::begin_step(const std::string& name, Work& work) {
     return true;
 }
 
-// Nothing: no task of an unpacker has this file.
+// True: a task of an unpacker has had this file, which has not caught up since.
+bool Packer::has_had_task(const std::string& name) const {
+    const auto has_it = [&](const HangingTask& task) {
+        return std::ranges::count(task.names, name) != 0;
+    };
+    return behind_.contains(name) && std::ranges::any_of(hanging_, has_it);
+}
+
+// The events of a task's writes may come after its end, and must not pass for a copy.
+void Packer::drop_ended_tasks() {
+    const auto is_behind = [this](const std::string& name) { return behind_.contains(name); };
+    hanging_.remove_if([&](const HangingTask& task) {
+        return !is_running(task.end) && std::ranges::none_of(task.names, is_behind);
+    });
+}
+
 std::optional<Instant> Packer::hangs_since(const std::string& name) const {
     for (const HangingTask& task : hanging_) {
         if (is_running(task.end) && std::ranges::count(task.names, name) != 0) return task.since;

@@ -16,7 +16,7 @@ struct HangingTask {
     std::future<Worker::Then> end;  // its result does nothing; its destructor waits
 };
 
-// One owner at a time.
+// The roles of a node use one list, in turn. clear() waits for the tasks.
 using HangingTasks = std::list<HangingTask>;
 
 }  // namespace tanist

@@ -17,7 +17,6 @@ constexpr uint64_t kOpenFilesMax = 1280;
 constexpr size_t kFilesInRoundMax = 1024;  // of each queue
 constexpr Nanos kGivingWayLongest = 500us;
 constexpr Nanos kRescanEvery = 60s;
-constexpr Nanos kLongWorkPoll = 5ms;
 // Making a file system durable may take seconds, for the data of other programs.
 constexpr size_t kFilesSyncedSingly = 200;
 constexpr int64_t kKeepChangesEvery = 4096;  // well below the length of the pack's list

@@ -103,6 +103,7 @@ class Unpacker {
 
     static constexpr Nanos kChoreLongest = 5ms;
     static constexpr Nanos kUnpackLongest = 20ms;
+    static constexpr Nanos kLongWorkPoll = 5ms;
     static constexpr Nanos kLockedFilePatience = 1s;
     static constexpr Nanos kHangPatience = 1s;  // if the caller needs the state of every file
     static constexpr size_t kTasksAtOnce = 32;  // share one wake-up of the worker
@@ -144,6 +145,7 @@ class Unpacker {
                        bool is_overdue);
     void report_long_work();
     void await_long_work(Nanos patience);
+    void await_room();
     void end_long_work();
     void take_hanging_tasks();
     void leave_hanging_tasks();

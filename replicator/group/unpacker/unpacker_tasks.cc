@@ -115,6 +115,7 @@ bool Unpacker::run(std::vector<Task> tasks, Instant until, Nanos patience) {
     for (const Worker::Then& then : outcome.ended) then();
     if (!outcome.overdue.valid()) return true;
     add_long_work(std::move(tasks[outcome.ended.size()].names), std::move(outcome.overdue), true);
+    await_room();
     return false;
 }
 
@@ -144,6 +145,18 @@ void Unpacker::await_long_work(Nanos patience) {
         }
     }
     end_long_work();
+}
+
+// A file that gets no turn in such a round stays behind, or in doubt. Calls that are merely slow
+// must not cause that.
+void Unpacker::await_room() {
+    const auto may_make_room = [this](const LongWork& work) {
+        return work.is_overdue && boot_now() - work.since < kHangIsProblemAfter &&
+               !has_room_for_overdue(work.names[0]);
+    };
+    if (!does_all()) return;
+    for (end_long_work(); std::ranges::any_of(long_work_, may_make_room); end_long_work())
+        pause_for(kLongWorkPoll);
 }
 
 void Unpacker::end_long_work() {
@@ -178,6 +191,7 @@ void Unpacker::take_hanging_tasks() {
         long_work_.back().since = task.since;
         long_work_.back().is_taken_over = true;
     }
+    await_room();
 }
 
 // The result of a task would use this unpacker, so it is dropped. That closes the task's files,
@@ -206,7 +220,8 @@ void Unpacker::leave_hanging_tasks() {
         if (work.is_taken_over)
             hanging_.push_back({std::move(work.names), work.since, std::move(work.then)});
         else
-            leave(work.names, work.since, {context_, {std::move(work.copy)}, std::move(work.then)});
+            leave(work.names, work.is_overdue ? work.since : boot_now(),
+                  {context_, {std::move(work.copy)}, std::move(work.then)});
     }
     std::vector<std::string> unclosed;  // their disks have too many overdue tasks
     for (const auto& [name, open] : open_) unclosed.push_back(name);
@@ -490,7 +505,7 @@ void Unpacker::close_all() {
         }
         is_done = run(std::move(tasks), {INT64_MAX}, patience);
     }
-    may_leave ? leave_hanging_tasks() : hanging_.clear();
+    if (may_leave) leave_hanging_tasks();
 }
 
 void Unpacker::close_idle() {

@@ -486,7 +486,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
 // -- to a primary
 
 Status RoleChange::ship_barrier(Epoch next_epoch) {
-    role_.stop(Nanos(0));
+    role_.stop_to_lead();
     Status done = nothing_higher_is_kept(next_epoch);
     NodeFile next = role_.file();
     next.epoch = next_epoch;
@@ -499,7 +499,7 @@ Status RoleChange::ship_barrier(Epoch next_epoch) {
 
 void RoleChange::end_shipping_barrier() {
     if (!role_.shipper()) return;
-    role_.stop(Nanos(0));
+    role_.stop_to_lead();
     if (auto served = role_.start_replica(); !served) role_.end_daemon(served.error());
 }
 
@@ -557,7 +557,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     TANIST_TRY(role_.engine()->check_wal_is_shared());  // the hold may have waited
     const bool is_captured = all_is_captured(*hold).ok();
-    role_.stop(0s);
+    role_.stop_to_lead();
     NodeFile next = role_.file();
     const bool is_marked = TANIST_TRY(hold->is_marked());
     const bool stays_marked = is_marked && next.role != Role::primary;

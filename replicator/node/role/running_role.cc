@@ -105,8 +105,8 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     start.elected = votes || file_.superseded_by.value != 0;
     start.holds_epoch = holds_epoch || !start.elected;
     start.furthest = furthest;
-    start.log = std::move(finished_.log);
-    start.hanging_tasks = std::exchange(finished_.hanging_tasks, {});
+    start.log = std::move(finished_log_);
+    start.hanging_tasks = hanging_tasks_;
     auto started = TANIST_TRY(Engine::start(site_.api, std::move(start)));
     // The engine begins a new epoch after a reboot.
     const Result<NodeFile> now = read_node_file(site_.layout.node());
@@ -131,13 +131,14 @@ Status RunningRole::start_replica() {
     site_.control->order.store({});
     site_.control->rule_of_file.store(commit_settings_hash(site_.settings));
     site_.control->rule_follows_files.store(false);
-    finished_ = {};
+    finished_log_.reset();
     ReplicaOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
     start.replace = site_.options.replace;
     start.keeps_role = std::exchange(was_replica_, true);
     start.host = &site_.host;
+    start.hanging_tasks = hanging_tasks_;
     auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
     replace({.replica = std::move(started)});
     role_.store(Role::replica);
@@ -167,7 +168,7 @@ RunningRole::Running RunningRole::replace(Running next) {
 
 Result<std::unique_ptr<SqliteHandle>> RunningRole::finish_replica() {
     const Running old = replace({});
-    finished_ = TANIST_TRY(old.replica->finish());
+    finished_log_ = TANIST_TRY(old.replica->finish());
     auto database = SqliteHandle::open(site_.api, site_.layout.db,
                                        {.checkpoints_at_close = false, .parses_schema = false});
     return database ? std::move(*database) : nullptr;  // it only saves time
@@ -177,6 +178,13 @@ void RunningRole::stop(Nanos patience) {
     const Running old = replace({});
     if (old.engine) old.engine->stop(patience);
     if (old.replica) old.replica->stop();
+    hanging_tasks_->clear();
+}
+
+void RunningRole::stop_to_lead() {
+    const Running old = replace({});
+    if (old.engine) old.engine->stop(0s);
+    if (old.replica) old.replica->stop_to_lead();
 }
 
 void RunningRole::end_daemon(const Error& why) {

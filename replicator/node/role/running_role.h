@@ -61,6 +61,9 @@ class RunningRole {
     // open: a last close would write the WAL back, and the next open would read all of it.
     Result<std::unique_ptr<SqliteHandle>> finish_replica();
     void stop(Nanos patience);
+    // For a step of a node that is elected. It does not wait for a call that hangs in one database
+    // of a group. The next role takes that task over.
+    void stop_to_lead();
     // Ends the daemon, or only its Node if room is lacking. The next start continues from the state
     // on the disk.
     void end_daemon(const Error& why);
@@ -110,8 +113,9 @@ class RunningRole {
     const Site& site_;
     HookRunner& hooks_;
     StockConnections stock_connections_;
-    Patterns late_patterns_;      // `tanist init` has added them after another node took over
-    Replica::Finished finished_;  // from finish_replica() until the next role begins
+    Patterns late_patterns_;  // `tanist init` has added them after another node took over
+    const std::shared_ptr<HangingTasks> hanging_tasks_ = std::make_shared<HangingTasks>();
+    std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<int64_t> candidate_from_ns_{0};
     std::atomic<bool> campaigns_last_{false};
