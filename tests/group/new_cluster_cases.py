@@ -106,3 +106,20 @@ def the_advice_for_a_moved_group_works_after_a_plain_init(lab):
     assert f'remove {lab.folder}/n/.group-tanist, ' in (done := lab.must('init', 'n'))['warnings'][-1]
     shutil.rmtree('n/.group-tanist'), os.rename(done['set_aside'], 'n/.group-tanist'), lab.must('init', '--keep', 'n')
     lab.start('n'), insert(lab.connect('n/x.db'), 2), shows('b/x.db', 1, 2)
+
+
+@case
+def a_primary_without_a_commit_since_its_boot_saves_nothing_after_a_kill(lab):
+    lab.own_machine('a'), create('a/x.db', 1), lab.cluster(), lab.stop('a')
+    subprocess.run(['sync', '-f', 'a']), lab.cut_power('a'), lab.start('a'), lab.streams('a')
+    lab.fail_over(), insert(lab.connect('b/x.db'), 2), lab.start('a'), shows('a/x.db', 1, 2)
+    assert not lab.saved('a')
+
+
+@case
+def a_single_database_that_is_open_without_a_commit_has_no_gap_after_a_kill(lab):
+    create('a/x.db', 1), os.mkdir('b'), lab.must('init', 'a/x.db'), lab.serve('b', '--db', 'b/x.db'), lab.add('a/x.db', 'b')
+    with stock('a/x.db') as db:
+        db.execute('SELECT * FROM t').fetchall(), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 1), lab.kill('a')
+    lab.serve('a', '--db', 'a/x.db'), insert(lab.waiting('a/x.db'), 2)
+    assert open('a.log').read().count('compare the database anew') == 1

@@ -206,8 +206,7 @@ Status Capturer::State::mark_now(WalIndexHeader header) {
     return announce();
 }
 
-Result<CleanStop> Capturer::State::record_stop() {
-    Result<CleanStop> stop = describe_stop(known.wal);
+Result<CleanStop> Capturer::State::record_stop(Result<CleanStop> stop) {
     if (!stop) return stop;
     // After programs that only read, the note is still true of file and log. So their last close
     // need not wait for two syncs.
@@ -221,6 +220,21 @@ Result<CleanStop> Capturer::State::record_stop() {
     clean_stop_exists = true;
     clean_stop_at = stop->log_end.position.lsn;
     return stop;
+}
+
+// An empty WAL has no salts, so after a kill only the note of a stop shows that nothing was
+// committed. After a failure, a kill merely causes a
+// gap.
+void Capturer::State::record_empty_wal() {
+    const bool is_empty = known.wal.frame == 0 && known.wal.salt1 == 0 && known.wal.salt2 == 0;
+    const bool has_note = found_stop && found_stop->log_end == log.end();
+    if (!is_empty || has_note || !caught_up || prepared || !pin.held() ||
+        options.clean_stop_path.empty())
+        return;
+    if (!log.sync()) return;
+    const Result<CleanStop> stop = describe_stop(known.wal);
+    // After a commit, a checkpoint may have changed the file.
+    if (raw_header() == seen) static_cast<void>(record_stop(stop));
 }
 
 Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_closes) {
@@ -246,7 +260,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     // Without a WAL, nothing says where the database stands in a log that a power cut shortens.
     TANIST_TRY(log.sync());
     if (!program_closes) found_stop.reset();  // the wal-index may stay, so the note needs its mark
-    CleanStop stop = TANIST_TRY(record_stop());
+    CleanStop stop = TANIST_TRY(record_stop(describe_stop(known.wal)));
     // All syncs come before this lock, so a program that opens the database now waits for no disk.
     EngineWrites shown(control);
     PoliteWriteLock write(handle);

@@ -185,7 +185,8 @@ struct Capturer::State {
     void record_file_left();
     bool awaits_quiet_file() const;
     bool differs_from_file_left(const FileStat& now);
-    Result<CleanStop> record_stop();
+    void record_empty_wal();
+    Result<CleanStop> record_stop(Result<CleanStop> stop);  // of describe_stop()
     Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
     // -- capture_foreign.cc

@@ -75,6 +75,7 @@ Result<bool> Capturer::append_epoch_record() {
     if (state.prepared) return false;
     TANIST_TRY(state.append_epoch());
     TANIST_TRY(state.announce());
+    state.record_empty_wal();
     return true;
 }
 Status Capturer::settle_under_write_lock() { return state_->resolve_under_write_lock(); }
@@ -132,7 +133,6 @@ Status Capturer::State::resume() {
                        std::to_string(now->version) + ", this program knows " +
                        std::to_string(kWalIndexVersion));
     }
-    const bool is_first_start = !log.last();
     if (const Status resumed = resume_from_records(*now); !resumed) {
         if (resumed.error().code != Errc::corrupt) return resumed;
         static_cast<void>(log.check(log.end().position.lsn, log.end().position.lsn));
@@ -160,10 +160,7 @@ Status Capturer::State::resume() {
     TANIST_TRY(mark_change_when_quiet(boot_now()));
     TANIST_TRY(announce());
     if (replayed_to) TANIST_TRY(log.sync());
-    // An empty WAL has no salts, so after a kill only the note shows that nothing was committed. A
-    // pack never comes to rest. Without the note, the next start merely logs a gap.
-    if (options.is_pack && is_first_start && caught_up && known.wal.frame == 0)
-        static_cast<void>(record_stop());
+    record_empty_wal();
     return ok_status();
 }
 
