@@ -43,7 +43,8 @@ class SqliteHandle {
     };
     // Opens `path` with the "unix" VFS, reads once (which recovers the WAL if needed) and maps
     // region 0. PERSIST_WAL is set, so closing this connection does not delete the -wal file.
-    // If the WAL is short, other connections get no SQLITE_BUSY during that recovery.
+    // If the WAL is short, other connections get no SQLITE_BUSY during that recovery. If it
+    // stalls for 10 s, they get SQLITE_PROTOCOL.
     // Errors, each with the remedy: corrupt (not a database, or encrypted), invalid (not in WAL
     // mode; EXCLUSIVE mode; an unknown wal-index version), busy, io, not_found.
     static Result<std::unique_ptr<SqliteHandle>> open(const SqliteApi& api, const std::string& path,
