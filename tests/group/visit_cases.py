@@ -133,3 +133,11 @@ def no_program_is_told_that_the_engine_recovers_a_short_wal(lab):
             with contextlib.closing(sqlite3.connect(A, timeout=0)) as db:
                 assert failure(db, 'SELECT count(*) FROM t') != sqlite3.SQLITE_BUSY_RECOVERY
                 db.executescript('PRAGMA busy_timeout=9000; PRAGMA synchronous=OFF; INSERT INTO t VALUES(1)')
+
+
+@case
+def a_fence_right_after_the_start_passes_for_no_copied_wal(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), os.symlink(A + '-wal', 'slow')
+    with lab.failing_disk(SYNCS_ARE_SLOW='slow'):
+        start(lab, 'a'), lab.must('fence', A)
+    assert 'was moved' not in open('a.log').read()

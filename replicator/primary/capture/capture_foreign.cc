@@ -19,13 +19,21 @@ bool Capturer::has_former_index() const {
     return is_other_file(state_->handle.path() + "-shm", state_->index_inode);
 }
 
+// The first commit of a WAL looks the same until it ends. That writer may be of this process, as
+// for a fence, and then shows only by its lock.
 bool Capturer::has_unindexed_wal() const {
-    const std::optional<WalIndexHeader> now = read_wal_index_header(state_->index);
-    std::array<uint8_t, kWalHeaderBytes> bytes{};
-    if (!now || now->max_frame != 0 || !state_->handle.read_wal(0, bytes)) return false;
-    const Result<WalHeader> header = decode_wal_header(bytes);
-    // After a restart the file keeps the old header until the next commit.
-    return header && header->salt != now->salt && header->salt.salt1 + 1 != now->salt.salt1;
+    const auto is_unindexed = [this] {
+        const std::optional<WalIndexHeader> now = read_wal_index_header(state_->index);
+        std::array<uint8_t, kWalHeaderBytes> bytes{};
+        if (!now || now->max_frame != 0 || !state_->handle.read_wal(0, bytes)) return false;
+        const Result<WalHeader> header = decode_wal_header(bytes);
+        // After a restart the file keeps the old header until the next commit.
+        return header && header->salt != now->salt && header->salt.salt1 + 1 != now->salt.salt1;
+    };
+    if (!is_unindexed()) return false;
+    PoliteWriteLock write(state_->handle);
+    const Result<bool> has_no_writer = write.take(state_->pin.slot());
+    return has_no_writer && *has_no_writer && is_unindexed();
 }
 
 // While the WAL file is unchanged, this costs one look at its modification time.
