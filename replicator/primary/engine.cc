@@ -447,7 +447,7 @@ Engine::Engine(std::unique_ptr<State> state) : state_(std::move(state)) {}
 
 Engine::~Engine() { stop(Nanos(0)); }
 
-void Engine::stop(Nanos patience) {
+void Engine::stop(Nanos patience, bool leads_on) {
     if (state_->stopped) return;
     state_->stopped = true;
     if (state_->control)
@@ -462,6 +462,8 @@ void Engine::stop(Nanos patience) {
     }
     if (state_->verifier) state_->verifier->stop();
     state_->packer.reset();
+    // A task that reads the pack would prevent a clean stop.
+    if (!leads_on) state_->options.hanging_tasks->clear();
     if (state_->archive) state_->archive->stop();
     if (state_->archiver && patience > Nanos(0)) {
         capture_for_archive(*state_->capture, time_left() / 2);

@@ -60,7 +60,8 @@ class Engine {
     ~Engine();
     // Packs, archives and ships the commits, for at most `patience` in all, and stops. Warns if
     // commits are left. Idempotent.
-    void stop(Nanos patience);
+    // Unless this node `leads_on`, it waits for EngineOptions::hanging_tasks.
+    void stop(Nanos patience, bool leads_on = false);
     // True if the engine should leave: idle long enough (leave_when_idle), superseded, or
     // lost_sync().
     bool finished(std::string* reason) const;

@@ -117,3 +117,21 @@ def slow_files_put_no_others_behind_at_a_promotion(lab):
     [lab.waiting(f'a/s{n}.db').execute('INSERT INTO ballast VALUES(randomblob(20000))') for n in range(4)]
     os.symlink('b/s?.db*', 'slow'), lab.fail_over(), eventually(lambda: not os.path.exists('b/.group-tanist/follows'))
     assert not os.path.exists(behind := 'b/.group-tanist/behind') or 'x' not in open(behind).read()
+
+
+@case
+def a_promotion_does_not_wait_for_each_of_many_slow_files(lab):
+    [create(f'a/s{n}.db') for n in range(60)], lab.cluster(), lab.stop('b')
+    with lab.failing_disk(OWN_WRITES_ARE_SLOW='slow', WRITES_ARE_SLOW='slow'):
+        lab.start('b', '--apply-delay', '1h')
+    [lab.waiting(f'a/s{n}.db').execute('INSERT INTO ballast VALUES(randomblob(20000))') for n in range(60)]
+    os.symlink('b/s*.db*', 'slow'), lab.fail_over(), eventually(lambda: not os.path.exists('b/.group-tanist/follows'))
+    assert len(open('b/.group-tanist/behind').readlines()) > 20
+
+
+@case
+def a_stop_beside_a_hanging_write_causes_no_gap(lab):
+    insert(hang_in_closed_file(lab), 2), lab.fail_over(), insert(lab.connect('b/x.db'), 8), lab.nodes['b'].terminate()
+    eventually(lambda: 'kill -CONT' in lab.problems('b') or 'packed nothing' in lab.problems('b'))
+    os.remove('hang'), lab.nodes.pop('b').wait(), lab.start('b'), insert(lab.connect('b/y.db'), 9)
+    assert 'compare the database anew' not in open('b.log').read()

@@ -212,6 +212,7 @@ class Unpacker {
     NameSet unlisted_;                  // the directories that are due
     RateLimit place_checks_{1s};
     Instant close_due_;
+    std::optional<Instant> makes_room_until_;  // see await_room()
     Worker worker_;
     Lookups lookups_{layout_, worker_};
     std::list<LongWork> long_work_;

@@ -17,6 +17,7 @@ constexpr Nanos kCloseAfter = 2s;
 // A connection costs as much as several writes without one. It pays only if commits come often.
 constexpr Nanos kBusyWithin = 1s;
 constexpr Nanos kTaskPatience = 20ms;
+constexpr Nanos kSlowCallsLongest = 6s;     // all together, in a promotion
 constexpr Nanos kWorkIsStalledAfter = 20s;  // as for a single database
 constexpr size_t kLongUpdatesMax = 2;       // so that one huge file holds up no other large change
 // If a whole disk hangs, each of its files would keep a thread. Other disks get the rest.
@@ -148,15 +149,19 @@ void Unpacker::await_long_work(Nanos patience) {
 }
 
 // A file that gets no turn in such a round stays behind, or in doubt. Calls that are merely slow
-// must not cause that.
+// must not cause that. But all databases wait for a promotion, so that has a limit.
 void Unpacker::await_room() {
     const auto may_make_room = [this](const LongWork& work) {
         return work.is_overdue && boot_now() - work.since < kHangIsProblemAfter &&
                !has_room_for_overdue(work.names[0]);
     };
-    if (!does_all()) return;
-    for (end_long_work(); std::ranges::any_of(long_work_, may_make_room); end_long_work())
-        pause_for(kLongWorkPoll);
+    if (!does_all() || long_work_.empty()) return;
+    if (context_->interrupted.load() && !makes_room_until_)
+        makes_room_until_ = boot_now() + kSlowCallsLongest;
+    for (; boot_now() < makes_room_until_.value_or(Instant{INT64_MAX}); pause_for(kLongWorkPoll)) {
+        end_long_work();
+        if (std::ranges::none_of(long_work_, may_make_room)) return;
+    }
 }
 
 void Unpacker::end_long_work() {

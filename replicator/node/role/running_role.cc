@@ -183,7 +183,7 @@ void RunningRole::stop(Nanos patience) {
 
 void RunningRole::stop_to_lead() {
     const Running old = replace({});
-    if (old.engine) old.engine->stop(0s);
+    if (old.engine) old.engine->stop(0s, true);
     if (old.replica) old.replica->stop_to_lead();
 }
 
