@@ -462,8 +462,7 @@ void Engine::stop(Nanos patience, bool leads_on) {
     }
     if (state_->verifier) state_->verifier->stop();
     state_->packer.reset();
-    // A task that reads the pack would prevent a clean stop.
-    if (!leads_on) state_->options.hanging_tasks->clear();
+    if (!leads_on) state_->options.hanging_tasks->clear();  // they would prevent a clean stop
     if (state_->archive) state_->archive->stop();
     if (state_->archiver && patience > Nanos(0)) {
         capture_for_archive(*state_->capture, time_left() / 2);
@@ -564,10 +563,8 @@ Status Engine::sync_log() {
 }
 
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }
-
 Status Engine::check_wal_is_shared() { return state_->capture->check_wal_is_shared(); }
 Status Engine::refuse_former_wal() { return state_->capture->refuse_former_wal(); }
-
 void Engine::keep_open(bool keeps) { state_->capture->keep_open(keeps); }
 
 Status Engine::may_drain_files() {

@@ -4,6 +4,9 @@
 #include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/log/clean_stop.h"
+#include "replicator/log/log.h"
+#include "replicator/members/log_key.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
@@ -65,6 +68,16 @@ bool may_not_fit_wal(const Layout& node, const Control& control, bool engine_liv
     return !has_same_wal && control.captured().frame > seen.backfilled;
 }
 
+// The note of a stop may outlast later commits.
+bool has_stopped_at_log_end(const Layout& node) {
+    const Result<Bytes> note = read_file(node.clean_stop(), kCleanStopBytesMax);
+    const std::optional<CleanStop> stop = note ? decode_clean_stop(*note) : std::nullopt;
+    const auto cipher = log_cipher_of(node.log());
+    if (!stop || !cipher) return false;
+    const Result<LogWalk> walk = walk_log(node.log(), *cipher, false, [](auto&&...) {});
+    return walk && walk->end == stop->log_end;
+}
+
 // "": a single primary's file is the one that its log describes, as far as is known.
 std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
     const Result<Control> control = Control::open(node.control(), false, false);
@@ -86,8 +99,9 @@ std::string why_file_is_in_doubt(const Layout& node, bool engine_lives) {
     if (path_exists(node.changed()))
         return "the copy may be damaged, because the file was written past SQLite; start tanistd "
                "first";
-    const bool is_complete = path_exists(node.clean_stop()) && !path_exists(node.db + "-wal");
-    if (!path_exists(node.waited()) || is_complete) return "";
+    if (!path_exists(node.waited()) ||
+        (!path_exists(node.db + "-wal") && has_stopped_at_log_end(node)))
+        return "";
     return "the copy may lack confirmed commits, because no engine has run since the boot; start "
            "tanistd first";
 }

@@ -222,19 +222,23 @@ Result<CleanStop> Capturer::State::record_stop(Result<CleanStop> stop) {
     return stop;
 }
 
-// An empty WAL has no salts, so after a kill only the note of a stop shows that nothing was
-// committed. After a failure, a kill merely causes a
-// gap.
+// An empty WAL file has no salts, so after a kill only the note of a stop shows that nothing was
+// committed. Each end of the log gets one try. Without the note, a kill merely causes a gap.
 void Capturer::State::record_empty_wal() {
-    const bool is_empty = known.wal.frame == 0 && known.wal.salt1 == 0 && known.wal.salt2 == 0;
-    const bool has_note = found_stop && found_stop->log_end == log.end();
-    if (!is_empty || has_note || !caught_up || prepared || !pin.held() ||
-        options.clean_stop_path.empty())
+    const LogPoint end = log.end();
+    if (known.wal.frame != 0 || !caught_up || prepared || !pin.held() ||
+        options.clean_stop_path.empty() || file_change != FileChange::none ||
+        empty_wal_tried_at == end || (found_stop && found_stop->log_end == end))
         return;
-    if (!log.sync()) return;
     const Result<CleanStop> stop = describe_stop(known.wal);
-    // After a commit, a checkpoint may have changed the file.
-    if (raw_header() == seen) static_cast<void>(record_stop(stop));
+    // After a commit, a checkpoint may have changed the file. A restore must not pass for the log's
+    // state.
+    const bool is_checked =
+        stop &&
+        (options.is_pack || (file_seen && file_seen->stat.modified_ns == stop->db_modified_ns));
+    if (!is_checked || raw_header() != seen || !is_missing_or_empty(handle.path() + "-wal")) return;
+    empty_wal_tried_at = end;
+    if (handle.sync_db() && log.sync()) static_cast<void>(record_stop(stop));
 }
 
 Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_closes) {

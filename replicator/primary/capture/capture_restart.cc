@@ -412,6 +412,7 @@ void Capturer::State::record_wal_file(Instant now) {
     Result<FileStat> file = stat_path(handle.path() + "-wal");
     wal_file_is_too_long = file.ok() && file->bytes > options.wal_bytes_max;
     writer_is_idle = std::exchange(change_at_file_poll, known.wal.change) == known.wal.change;
+    if (writer_is_idle) record_empty_wal();
 }
 
 // True: another process holds CHECKPOINT and WRITE.

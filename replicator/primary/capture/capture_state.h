@@ -262,6 +262,7 @@ struct Capturer::State {
     std::optional<WalSalt> gap_after_wal;  // `file_change` needs another gap when this WAL ends
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> unchanged_stop;
+    LogPoint empty_wal_tried_at;          // see record_empty_wal()
     std::optional<CleanStop> found_stop;  // the note at the start, until it is written again
     int unsettled_polls = 0;
 
