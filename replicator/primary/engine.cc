@@ -445,7 +445,7 @@ Result<std::unique_ptr<Engine>> Engine::start(const SqliteApi& api, EngineOption
 
 Engine::Engine(std::unique_ptr<State> state) : state_(std::move(state)) {}
 
-Engine::~Engine() { stop(Nanos(0)); }
+Engine::~Engine() { stop(Nanos(0), true); }
 
 void Engine::stop(Nanos patience, bool leads_on) {
     if (state_->stopped) return;

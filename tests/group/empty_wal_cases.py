@@ -22,7 +22,8 @@ def has_no_gap(lab):
 
 @case
 def a_wal_that_the_engine_has_cut_causes_no_gap_after_a_kill(lab):
-    create(A, 1), set_up(lab), lab.program(A, 'INSERT INTO ballast VALUES(zeroblob(70000000))')
+    create(A, 1), set_up(lab), lab.stop('a'), start(lab, 'a', '--wal-bytes-max', '2MiB')
+    lab.program(A, 'INSERT INTO ballast VALUES(zeroblob(3000000))')
     await_note(), lab.kill('a'), kill_program(lab), has_no_gap(lab)
 
 

@@ -20,6 +20,14 @@ constexpr Nanos kClockPoll = 500us;
 constexpr uint64_t kLongCaptureBytes = 1u << 20;
 constexpr uint64_t kLongWriteBackBytes = 32u << 20;
 
+// Commits may wait for the capture thread, and a program may have synced none of its checkpoints.
+// Linux writes such pages back after about 30 s.
+bool is_quick_to_sync(const CleanStop& file) {
+    constexpr uint64_t kSmallBytes = 16u << 20;
+    return file.db_bytes <= kSmallBytes ||
+           std::chrono::abs(Nanos(file_clock_ns() - file.db_changed_ns)) > 60s;
+}
+
 }  // namespace
 
 uint64_t Capturer::State::wal_bytes() const {
@@ -226,18 +234,19 @@ Result<CleanStop> Capturer::State::record_stop(Result<CleanStop> stop) {
 // committed. Each end of the log gets one try. Without the note, a kill merely causes a gap.
 void Capturer::State::record_empty_wal() {
     const LogPoint end = log.end();
-    if (known.wal.frame != 0 || !caught_up || prepared || !pin.held() ||
-        options.clean_stop_path.empty() || file_change != FileChange::none ||
-        empty_wal_tried_at == end || (found_stop && found_stop->log_end == end))
-        return;
+    const bool is_settled = known.wal.frame == 0 && is_marked(known.wal.change) && caught_up &&
+                            !prepared && pin.held() && file_change == FileChange::none;
+    const bool has_had_try =
+        empty_wal_tried_at == end || (found_stop && found_stop->log_end == end);
+    if (!is_settled || has_had_try || options.clean_stop_path.empty()) return;
     const Result<CleanStop> stop = describe_stop(known.wal);
-    // After a commit, a checkpoint may have changed the file. A restore must not pass for the log's
-    // state.
+    if (!stop || !is_quick_to_sync(*stop)) return;
+    // A restore must not pass for the log's state. Nor must the checkpoint of a later commit.
     const bool is_checked =
-        stop &&
-        (options.is_pack || (file_seen && file_seen->stat.modified_ns == stop->db_modified_ns));
+        options.is_pack || (file_seen && file_seen->stat.modified_ns == stop->db_modified_ns);
     if (!is_checked || raw_header() != seen || !is_missing_or_empty(handle.path() + "-wal")) return;
     empty_wal_tried_at = end;
+    const EngineWritesBack shown(control);
     if (handle.sync_db() && log.sync()) static_cast<void>(record_stop(stop));
 }
 
