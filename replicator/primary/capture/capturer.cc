@@ -289,8 +289,13 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     known = {stop->wal, stop->page_bytes, false};
     decision = decide(now);
     const bool leads_on = decision.ok() && decision->action != CaptureDecision::Action::gap;
-    if (leads_on && !marked_since) return ok_status();
+    if (leads_on && !marked_since && !options.after_boot) return ok_status();
     CleanStop present = TANIST_TRY(describe_stop(stop->wal));
+    // Equal salts prove the WAL, but not the file. After a boot nothing else tells of a restore.
+    if (leads_on && options.after_boot && present != *stop &&
+        (present.db_inode != stop->db_inode || !TANIST_TRY(may_be_checkpointed({now.salt, 0, 0}))))
+        gap_due = describe_change(*stop, present);
+    if (leads_on && !marked_since) return ok_status();
     // fdatasync does not keep a file's times, so a power cut may hide a checkpoint. If the WAL was
     // truncated afterwards, the file system's journal has kept the times with that.
     const bool has_wal = TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0;
