@@ -78,7 +78,7 @@ def a_promotion_writes_back_no_huge_wal_that_a_reader_has_kept(lab):
 
 @case
 def a_promotion_completes_a_large_commit_that_is_not_huge(lab):
-    set_up(lab), slow_down('b/y.db-wal', lambda: lab.waiting('a/y.db').execute('INSERT INTO ballast VALUES(zeroblob(5000000))'))
+    set_up(lab), lab.stop('b'), lab.start('b', '--apply-delay', '1h'), lab.waiting('a/y.db').execute('INSERT INTO ballast VALUES(zeroblob(5000000))')
     lab.fail_over(), insert(lab.connect('b/x.db'), 1)
     assert digest('b/y.db') == digest('a/y.db')
 

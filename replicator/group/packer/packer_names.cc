@@ -507,7 +507,8 @@ Status Packer::mark_all() {
         if (auto opened = Pack::open_to_read(api_, layout_.db)) pack = std::move(*opened);
     }
     for (const std::string& name : names) {
-        if (is_writable() && !lookups_.await_disk(name)) continue;  // its step takes the mark off
+        // If its disk hangs, the file's step takes the mark off.
+        if (is_writable() && ledger_.get(name).marked && !lookups_.await_disk(name)) continue;
         // The close of a second view would drop the locks of the first.
         const auto work = work_.find(name);
         FileView own(api_, layout_.path_of(name));
