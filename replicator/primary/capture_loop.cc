@@ -409,6 +409,7 @@ bool CaptureLoop::poll() {
 void CaptureLoop::fit_mark() {
     const Status fitted = fit_mark_to_role(api_, options_.layout, control_);
     const bool was_owed = std::exchange(owes_mark_, !fitted);
+    mark_waits_for_lock_ = !fitted && fitted.error().code == Errc::busy;
     if (owes_mark_ == was_owed) return;
     if (static_cast<Role>(control_->role.load()) == Role::fenced && !options_.layout.is_group())
         control_->fence_lacks_mark.store(owes_mark_);

@@ -200,10 +200,11 @@ class CaptureLoop {
     SharedLock moved_lock_;               // on the file that was there before
     bool index_may_be_of_former_file_ = false;
     bool is_unused_since_attach_ = false;
-    bool owes_mark_ = false;    // the last fit_mark() has failed
-    SharedLock attached_lock_;  // see lock_while_attached()
-    File wal_;                  // the captured WAL; open, so that its inode is not reused
-    FileStat left_stat_;        // the database file as the engine left it
+    bool owes_mark_ = false;            // the last fit_mark() has failed
+    bool mark_waits_for_lock_ = false;  // any other failure may need a rest to end
+    SharedLock attached_lock_;          // see lock_while_attached()
+    File wal_;                          // the captured WAL; open, so that its inode is not reused
+    FileStat left_stat_;                // the database file as the engine left it
     FileSample left_sample_;
     int64_t left_at_ns_ = 0;  // by the file system's clock; zero: the file has changed since
     std::shared_ptr<OverwriteWatch> overwrites_ = std::make_shared<OverwriteWatch>();

@@ -233,7 +233,7 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     if (stays && !has_lasted(only_visited_since_)) return Use::unknown;
     stays = stays && !path_exists(options_.layout.changed());  // only a close logs that gap
     if (stays && is_missing_or_empty(wal_.path())) return Use::unknown;
-    if (is_asked_for() || !problem_.empty() || owes_mark_) return Use::unknown;
+    if (is_asked_for() || !problem_.empty() || mark_waits_for_lock_) return Use::unknown;
     if (now < rest_not_before_ && (stays || capturer_->is_clean())) return Use::unknown;
     rest_not_before_ = now + kRestAgainAfter;
     // A program that opens the database from now on waits until this is settled.
