@@ -39,7 +39,7 @@ def a_first_sync_that_cannot_look_for_readers_replaces_no_file(lab):
     create(A, 1), lab.must('init', A), os.symlink('pages', 'stop')
     with lab.failing_disk(SYNCS_STOP='stop', CALL_FAILS='fails'):
         start(lab, 'b'), lab.add(A, 'b')
-    start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen')), (reader := stock(B).thing), os.symlink('0 open:*/b/x.db', 'fails')
+    start(lab, 'a'), os.waitpid(lab.nodes['b'].pid, os.WUNTRACED), (reader := stock(B).thing), os.symlink('0 open:*/b/x.db', 'fails')
     os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT), eventually(lambda: os.path.lexists('fails.seen')), os.remove('fails')
     insert(lab.waiting(A, 'applied:1'), 2)
     assert reader.execute('SELECT v FROM t').fetchall() == [(1,), (2,)] and seen_by_another_program(B) == '1,2'

@@ -23,7 +23,7 @@ def disturb_first_sync(lab, disturb):
     create_with_backup(1), os.mkdir('b'), shutil.copy(A, B), lab.must('init', A), os.symlink('pages', 'stop')
     with lab.failing_disk(SYNCS_STOP='stop'):
         start(lab, 'b', '--replace')
-    lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen'))
+    lab.add(A, 'b'), start(lab, 'a'), os.waitpid(lab.nodes['b'].pid, os.WUNTRACED)
     disturb(), os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
     shows(B, 1, 2)
 
