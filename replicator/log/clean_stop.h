@@ -1,8 +1,8 @@
 // The note of a cleanly stopped engine: where the log ended, and marks that show whether the
 // database file is unchanged since. With this note the next start needs no GAP, although SQLite
 // deleted or recreated the WAL meanwhile. The note names the end of the log, so appending anything
-// voids it. A running engine writes it, too, while the WAL file is empty. So the mere file proves
-// no stop.
+// voids it. A running engine writes the note, too, while the WAL file is empty. So the existence of
+// the note does not prove a stop.
 //
 // File: magic, version, the fields below in order, hash64 over all of it; little-endian.
 #pragma once

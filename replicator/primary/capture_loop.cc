@@ -405,7 +405,7 @@ bool CaptureLoop::poll() {
     return captured;
 }
 
-// A program's transaction may outlast kMarkPatience, so maintain() repeats a failure.
+// A program's transaction may outlast kMarkPatience, so maintain() tries again.
 void CaptureLoop::fit_mark() {
     const Status fitted = fit_mark_to_role(api_, options_.layout, control_);
     const bool was_owed = std::exchange(owes_mark_, !fitted);

@@ -114,7 +114,7 @@ void begin_write_back(File& file, const std::string& path) {
     file.begin_write_back();
 }
 
-// Its recovery takes milliseconds.
+// A longer recovery could outlast the retries of other connections.
 bool has_short_wal(const std::string& path) {
     const Result<FileStat> wal = stat_if_there(path + "-wal");
     return wal && wal->bytes <= kShortWalBytes;

@@ -11,8 +11,8 @@
 namespace tanist {
 
 void raise_alarm(const Layout& layout, const std::string& who, const std::string& sentence);
-// If raise_alarm() has failed in this process, as on a full disk, this writes that alarm. An error
-// contains its sentence. Any thread.
+// Writes the alarm that raise_alarm() could not store in this process, as on a full disk. An error
+// contains the sentence of that alarm. Any thread.
 Status write_owed_alarm(const Layout& layout);
 std::string read_alarm(const Layout& layout);  // "": none
 Status clear_alarm(const Layout& layout);

@@ -251,7 +251,7 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     store_change();
 }
 
-// Takes the note one step on. After a failure, each later check begins again with the write.
+// Writes the note, or syncs a written note. After a failure, the next check writes it again.
 void Capturer::State::store_change() {
     const std::string path = Layout(handle.path()).changed();
     const auto write = [&]() -> Status {

@@ -19,8 +19,8 @@ bool Capturer::has_former_index() const {
     return is_other_file(state_->handle.path() + "-shm", state_->index_inode);
 }
 
-// The first commit of a WAL looks the same until it ends. That writer may be of this process, as
-// for a fence, and then shows only by its lock.
+// An unfinished first commit also leaves a WAL that the wal-index lacks. If its writer is of this
+// process, as for a fence, only the WRITE lock shows that writer.
 bool Capturer::has_unindexed_wal() const {
     const auto is_unindexed = [this] {
         const std::optional<WalIndexHeader> now = read_wal_index_header(state_->index);

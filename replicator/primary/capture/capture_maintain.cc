@@ -241,7 +241,7 @@ void Capturer::State::record_empty_wal() {
     if (!is_settled || has_had_try || options.clean_stop_path.empty()) return;
     const Result<CleanStop> stop = describe_stop(known.wal);
     if (!stop || !is_quick_to_sync(*stop)) return;
-    // A restore must not pass for the log's state. Nor must the checkpoint of a later commit.
+    // A restore or the checkpoint of a later commit must not pass for the log's state.
     const bool is_checked =
         options.is_pack || (file_seen && file_seen->stat.modified_ns == stop->db_modified_ns);
     if (!is_checked || raw_header() != seen || !is_missing_or_empty(handle.path() + "-wal")) return;
